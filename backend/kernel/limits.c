@@ -38,6 +38,9 @@ void chaos_check_error(int error)
 		chaos_host_failed("the host's limit on open files was reached: raise `ulimit -n`");
 	if (error == ENFILE)
 		chaos_host_failed("the host's limit on open files was reached: raise `fs.file-max`");
+	/* Stubs need more addresses and mappings there. */
+	if (error == ENOMEM && chaos_fast_path)
+		_exit(CHAOS_FAST_PATH_FAILED);
 	if (error == ENOMEM)
 		chaos_host_failed("the host refused memory: check its free memory, `ulimit -v` and `vm.max_map_count`");
 }

@@ -12,6 +12,7 @@ use chaos::experiment::verification::Verification;
 use chaos::experiment::{Rate, Witness};
 use chaos::facts::machine_log::Sighting;
 use chaos::facts::notes::{ServiceKind, TestResult, flaw};
+use chaos::facts::work::Work;
 use chaos::finding::{Failure, Id, Title};
 use chaos::plan::{Lineage, Machine, Plan, Size};
 use chaos::search::Progress;
@@ -124,6 +125,9 @@ pub struct RunRecord {
     pub recoveries: Vec<Recovery>,
     /// How long the cluster ran, in the time of its world.
     pub cluster_time: Nanos,
+    /// The system calls and page faults of an exact run.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub work: Option<Work>,
     /// A hash of all events of a simulated run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trace_hash: Option<TraceHash>,

@@ -190,6 +190,7 @@ fn record(seed: u64, outcomes: Vec<Outcome>) -> RunRecord {
         missed_reaction: None,
         recoveries: Vec::new(),
         cluster_time: Nanos::from_millis(4_000 + seed * 10),
+        work: None,
         trace_hash: None,
         logged_error: None,
         folder: (status != Status::Valid).then(|| format!("seed-{seed}").into()),

@@ -5,6 +5,7 @@ use super::builds::{Cache, Part};
 use super::environment;
 use super::kernel::Kernel;
 use chaos_node::fnv1a;
+use chaos_os::hash::fnv1a_of;
 use chaos_os::output::print_error;
 use chaos_property::{Exactness, ProgramFile, Repeat};
 use std::collections::btree_map::Entry;
@@ -182,12 +183,9 @@ fn hash(path: &Path, metadata: &Metadata) -> io::Result<u64> {
         return Ok(fnv1a(format!("{}.{}", metadata.mtime(), metadata.mtime_nsec()).as_bytes()));
     }
     let file = File::open(path)?;
-    let mut part = Vec::with_capacity(metadata.len().min(PART) as usize);
     let mut hash = 0_u64;
     for _ in 0..metadata.len().div_ceil(PART).max(1) {
-        part.clear();
-        (&file).take(PART).read_to_end(&mut part)?;
-        hash = hash.rotate_left(1) ^ fnv1a(&part);
+        hash = hash.rotate_left(1) ^ fnv1a_of(&mut (&file).take(PART))?;
     }
     Ok(hash)
 }
@@ -234,6 +232,14 @@ mod tests {
         assert_eq!(changes, [[Change::Kernel, Change::Chaos], files].concat());
         let newer = inventory("moved", "7.3").changes(&saved, None);
         assert_eq!(newer[0].to_string(), "the kernel is 7.3 instead of 7.2");
+    }
+
+    #[test]
+    fn a_long_file_has_the_hash_of_its_bytes() {
+        let (root, content) = (tempfile::tempdir().unwrap(), "0123456789".repeat(20_000));
+        let path = root.path().join("long");
+        write(&path, &content, 0o644);
+        assert_eq!(describe(&path).unwrap().hash, format!("{:016x}", fnv1a(content.as_bytes())));
     }
 
     #[test]

@@ -8,18 +8,21 @@ use super::coverage::Covering;
 use super::kernel::Kernel;
 use super::limits::{self, Activity, CPU_SECONDS, Overrun};
 use super::memory::Memory;
+use super::path::{FAST_PATH, Obstacle};
 use super::protocol::{Order, STATUS};
 use super::settings::Settings;
 use super::{events, python};
+use chaos_backend_process::process::children;
 use chaos_backend_sys::process::{die_with_parent, pass_descriptors, pin_to_cpu, reap};
 use chaos_client::SharedTexts;
 use chaos_node::{Nanos, NodeId};
 use chaos_plan::facts::Recorded;
 use chaos_plan::facts::capture::{Capture, Packet, SNAP_LENGTH};
+use chaos_plan::facts::work::{KernelEntries, Work};
 use chaos_plan::plan::{BusyLoop, Date};
 use chaos_run::driver::RunStatus;
 use nix::errno::Errno;
-use nix::libc::{SIGKILL, SIGXCPU};
+use nix::libc::{SIGABRT, SIGBUS, SIGILL, SIGKILL, SIGSEGV, SIGSYS, SIGXCPU};
 use nix::sched::{CpuSet, sched_setaffinity};
 use nix::sys::memfd::{MFdFlags, memfd_create};
 use nix::sys::prctl::set_child_subreaper;
@@ -50,6 +53,8 @@ pub(super) const POLL: Duration = Duration::from_millis(10);
 
 /// The kernel's exit code when the host has refused something.
 const HOST_FAILED: i32 = 69;
+/// Its exit code when it cannot continue on the fast path.
+const FAST_PATH_FAILED: i32 = 75;
 /// Its exit code when the host has killed one of its processes, plus the signal.
 const KILLED: i32 = 128;
 
@@ -64,6 +69,8 @@ const PACKET: u64 = u64::MAX - 3;
 const INSPECT: u64 = u64::MAX - 4;
 const BREAKPOINTS: u64 = u64::MAX - 5;
 const TIME: u64 = u64::MAX - 6;
+const PATH: u64 = u64::MAX - 7;
+const COUNTS: u64 = u64::MAX - 8;
 const FORK: u64 = u64::MAX;
 const SETTINGS: u64 = u64::MAX - 1;
 const LOG: u64 = u64::MAX - 2;
@@ -78,6 +85,8 @@ pub(super) enum Stop {
     /// The run must start again, with this loop in its settings.
     Loop(BusyLoop),
     Overrun(Overrun),
+    /// The run must start again on the ordinary path.
+    FastPathFailed,
     /// The guest has used up its memory.
     OutOfMemory,
     /// The text says why, as far as the machine printed it.
@@ -132,6 +141,14 @@ pub(super) struct Machine {
     texts: SharedTexts,
     covering: Option<Covering>,
     pub(super) status: RunStatus,
+    /// None on the fast path.
+    pub(super) obstacle: Option<Obstacle>,
+    /// When its processes began to exist.
+    began: Instant,
+    /// Since its boot, as of its last report.
+    work: Work,
+    /// The part of that before the plan.
+    boot_work: Work,
 }
 
 impl Machine {
@@ -154,6 +171,7 @@ impl Machine {
         command.env_clear().env("HOME", "/").env(CPU_SECONDS, cpu_time.as_secs().to_string());
         command.env("CHAOS_CAPTURE", if order.captures { "1" } else { "0" });
         command.env("CHAOS_COVERAGE", if covering.is_some() { "1" } else { "0" });
+        command.env(FAST_PATH, if machine.obstacle.is_none() { "1" } else { "0" });
         machine.covering = covering;
         command.stdout(machine.console.try_clone()?).stderr(machine.console.try_clone()?);
         pass_descriptors(&mut command, &[socket.as_fd(), machine.memory.as_fd(), program.as_fd()])?;
@@ -194,7 +212,8 @@ impl Machine {
         fork.capture = self.capture.clone();
         fork.boot_loops.clone_from(&self.boot_loops);
         fork.covering.clone_from(&self.covering);
-        fork.status = self.status;
+        (fork.status, fork.obstacle) = (self.status, self.obstacle);
+        (fork.work, fork.boot_work) = (self.work, self.boot_work);
         fork.history.clone_from(&self.history);
         let mut only = CpuSet::new();
         only.set(cpu).and_then(|()| sched_setaffinity(pid, &only)).map_err(io::Error::from)?;
@@ -221,6 +240,10 @@ impl Machine {
                 texts: SharedTexts::default(),
                 covering: None,
                 status: RunStatus::Booting,
+                obstacle: Obstacle::known(),
+                began: Instant::now(),
+                work: Work::default(),
+                boot_work: Work::default(),
             },
             theirs,
         ))
@@ -247,6 +270,15 @@ impl Machine {
             self.history.push(Arc::new(part));
         }
         serde_json::from_slice(report).map_err(unreadable)
+    }
+
+    /// Its cluster has booted, so [`Machine::work`] counts from here.
+    pub(super) fn end_boot(&mut self) {
+        self.boot_work = self.work;
+    }
+
+    pub(super) fn work(&self) -> Work {
+        self.work.since(self.boot_work)
     }
 
     pub(super) fn take_history(&mut self) -> Vec<Recorded> {
@@ -331,6 +363,13 @@ impl Machine {
             } else if length == TIME {
                 (watch.show)(self.status, Nanos(self.header(watch)?));
                 continue;
+            } else if length == PATH {
+                let reported = Obstacle::reported(self.header(watch)?);
+                self.obstacle = self.obstacle.or(reported);
+                continue;
+            } else if length == COUNTS {
+                self.receive_counts(watch)?;
+                continue;
             } else if length == PACKET {
                 self.receive_packet(watch)?;
                 continue;
@@ -366,6 +405,18 @@ impl Machine {
                 output.drain(known..known + length + 2);
             }
         }
+    }
+
+    /// Reads two of `struct chaos_counts`.
+    fn receive_counts(&mut self, watch: &Watch<'_>) -> Result<(), Stop> {
+        let mut words = [[[0; 8]; 2]; 2];
+        self.read(words.as_flattened_mut().as_flattened_mut(), watch)?;
+        let [tester, nodes] = words.map(|counts| {
+            let [system_calls, page_faults] = counts.map(u64::from_ne_bytes);
+            KernelEntries { system_calls, page_faults }
+        });
+        self.work = Work { tester, nodes };
+        Ok(())
     }
 
     /// Reads the rest of a `struct chaos_packet`.
@@ -432,11 +483,15 @@ impl Machine {
         Ok(())
     }
 
-    /// The kernel checks its limit before it runs a program, so it does not notice a loop of its own.
+    /// The kernel checks its limit before it runs a program, so it does not notice a loop of its own. On the fast path
+    /// that loop may be in any of its processes.
     fn check_cpu_time(&self) -> Result<(), Stop> {
-        let used =
-            self.processes.0.and_then(|pid| clock_getcpuclockid(pid).and_then(ClockId::now).ok());
-        if !self.cpu_time.is_zero() && used.map(Duration::from) > Some(self.cpu_time + GRACE) {
+        let limit = self.cpu_time + GRACE;
+        // They share one CPU, so they cannot have used more than the time that has passed.
+        if !self.cpu_time.is_zero()
+            && self.began.elapsed() > limit
+            && self.processes.cpu_time() > limit
+        {
             return Err(Stop::Overrun(Overrun {
                 activity: Activity::Busy,
                 used: self.cpu_time,
@@ -455,6 +510,11 @@ impl Machine {
         let said = last_words(&String::from_utf8_lossy(&console));
         if said.contains("panic_on_oom") {
             return Stop::OutOfMemory;
+        }
+        let signal = status.signal().or(status.code().map(|code| code - KILLED));
+        let has_crashed = matches!(signal, Some(SIGSEGV | SIGBUS | SIGILL | SIGSYS | SIGABRT));
+        if self.obstacle.is_none() && (has_crashed || status.code() == Some(FAST_PATH_FAILED)) {
+            return Stop::FastPathFailed;
         }
         Stop::Failed(match (status.code(), status.signal()) {
             (Some(HOST_FAILED), _) => said,
@@ -540,6 +600,14 @@ fn spawn(command: Command) -> io::Result<Group> {
 struct Group(Option<Pid>);
 
 impl Group {
+    /// Of the processes that exist now.
+    fn cpu_time(&self) -> Duration {
+        let Some(kernel) = self.0 else { return Duration::ZERO };
+        let all = children(kernel.as_raw()).into_iter().map(Pid::from_raw).chain([kernel]);
+        let times = all.filter_map(|pid| clock_getcpuclockid(pid).and_then(ClockId::now).ok());
+        times.map(Duration::from).sum()
+    }
+
     /// Returns the kernel's status, once. This process adopts the others and waits for them: so their CPU time counts
     /// as that of its children, and none of them disturbs the next machine in the same memory.
     fn kill(&mut self) -> Option<ExitStatus> {

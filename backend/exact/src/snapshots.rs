@@ -132,6 +132,11 @@ impl Snapshots {
         self.limit.saturating_sub(self.entries().iter().map(|(_, entry)| entry.size()).sum())
     }
 
+    /// Kills all snapshots. Boots that are under way add theirs later.
+    pub(super) fn clear(&self) {
+        self.entries().retain(|(_, entry)| !matches!(entry, Entry::Ready(_)));
+    }
+
     /// Waits while another thread boots this key. After `None` the caller must boot it.
     fn find(&self, key: &Key, is_shared: bool, watch: &Watch<'_>) -> Result<Option<Entry>, Stop> {
         loop {

@@ -13,6 +13,7 @@ use super::kernel::Kernel;
 use super::limits::{self, Unfit};
 use super::loops::BootLoops;
 use super::machine::{Stop, Watch};
+use super::path::{self, Obstacle};
 use super::prefixes::Prefixes;
 use super::protocol::{Report, Task};
 use super::root::Root;
@@ -138,40 +139,41 @@ impl Exact {
         limits::prepare(memory.unwrap_or(Sizes::USUAL.memory))
     }
 
-    /// Starts a machine without a plan.
+    /// Starts a machine without a plan. Returns why it takes the ordinary path, if it does.
     ///
     /// # Errors
     /// Why this computer cannot run machines.
-    pub fn rehearse(&self) -> Result<(), String> {
+    pub fn rehearse(&self) -> Result<Option<Obstacle>, String> {
         self.check_host(&[]).map_err(|error| error.to_string())?;
-        self.print(Task::Nothing).map(drop)
+        self.print(Task::Nothing).map(|(_, obstacle)| obstacle)
     }
 
     /// The version of a target's program, as it prints it in a guest.
     pub fn version(&self, target: &TargetPlan) -> Option<String> {
         match self.print(Task::Version(Box::new(target.clone()))) {
-            Ok(printed) => String::from_utf8(printed).ok().filter(|text| !text.is_empty()),
+            Ok((printed, _)) => String::from_utf8(printed).ok().filter(|text| !text.is_empty()),
             Err(why) => Some(format!("an unknown version: {why}")),
         }
     }
 
-    /// What a task without a cluster prints.
-    fn print(&self, task: Task) -> Result<Vec<u8>, String> {
+    /// What a task without a cluster prints, and the obstacle of its machine.
+    fn print(&self, task: Task) -> Result<(Vec<u8>, Option<Obstacle>), String> {
         let order = self.order(task);
         let printed = self.on_cpu(&|| false, |cpu, watch| {
             match self.start(&order, &[], Detection::Off, cpu.number, watch)? {
-                (_, Report::Printed(printed)) => Ok(printed),
+                (machine, Report::Printed(printed)) => Ok((printed, machine.obstacle)),
                 _ => Err(out_of_turn()),
             }
         });
         printed.map(Option::unwrap_or_default)
     }
 
-    /// Does the work of one run. None if it was cancelled. The error says why there is no result.
+    /// Does the work of one run, and repeats it on the ordinary path if the fast one fails. None if it was cancelled. The
+    /// error says why there is no result.
     fn on_cpu<T>(
         &self,
         is_cancelled: &dyn Fn() -> bool,
-        work: impl FnOnce(&mut Cpu, &Watch<'_>) -> Result<T, Stop>,
+        mut work: impl FnMut(&mut Cpu, &Watch<'_>) -> Result<T, Stop>,
     ) -> Result<Option<T>, String> {
         if is_replaced() {
             let why = || "the program chaos was replaced or deleted while it ran".to_owned();
@@ -183,6 +185,13 @@ impl Exact {
         self.free().push(cpu);
         match result {
             Ok(result) => Ok(Some(result)),
+            Err(Stop::FastPathFailed) => {
+                log::debug!("the fast path has failed, so all runs take the ordinary one now");
+                path::avoid_fast_path();
+                self.snapshots.clear();
+                self.prefixes.trim(0);
+                self.on_cpu(is_cancelled, work)
+            }
             Err(Stop::Cancelled) => Ok(None),
             Err(Stop::TimedOut) => Err(given_up(self.run_timeout.unwrap_or_default().into())),
             Err(Stop::Loop(_)) => Err("the guest reported a busy loop outside a run".to_owned()),

@@ -10,6 +10,7 @@ pub mod allocator;
 pub mod cache;
 #[allow(clippy::disallowed_methods, reason = "an edge: it reads the environment")]
 pub mod environment;
+pub mod hash;
 #[allow(clippy::disallowed_methods, reason = "an edge: it reads limits of the system")]
 pub mod memory;
 pub mod output;

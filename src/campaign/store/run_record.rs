@@ -125,6 +125,7 @@ impl Store<'_> {
             },
             excused_losses: Some(excused_losses(plan, execution)).filter(|count| *count > 0),
             cluster_time: execution.phases.end,
+            work: execution.facts.work,
             trace_hash: execution.trace_hash,
             logged_error: None,
             replay: self.replay_command(plan, folder.as_deref()),

@@ -3,7 +3,7 @@
 use crate::cli::exit::{ExitCode, Failure};
 use crate::cli::say::say;
 use crate::platform::exact::kernel::{self, KernelError};
-use crate::platform::exact::{Exact, Host, host_cpu_limit};
+use crate::platform::exact::{Exact, Host, Obstacle, host_cpu_limit};
 use crate::platform::image::installed_engines;
 use crate::platform::process::{Finding, container_ids, diagnose};
 
@@ -45,7 +45,7 @@ fn exact() -> String {
         Ok(kernel) => {
             let version = format!("Linux {}", kernel.version);
             match boot(kernel) {
-                Ok(()) => told("ok", NAME, &version, None) + &cpu_time(),
+                Ok(obstacle) => told("ok", NAME, &version, None) + &path(obstacle) + &cpu_time(),
                 Err(why) => failed(&why, None),
             }
         }
@@ -53,6 +53,14 @@ fn exact() -> String {
             failed("they need a Linux kernel of their own", Some("run `chaos kernel` once"))
         }
         Err(error) => failed(&error.to_string(), None),
+    }
+}
+
+fn path(obstacle: Option<Obstacle>) -> String {
+    const NAME: &str = "fast path";
+    match obstacle {
+        None => told("ok", NAME, "exact runs use memory protection keys", None),
+        Some(why) => told("no", NAME, &format!("exact runs are the same, but slower: {why}"), None),
     }
 }
 
@@ -72,7 +80,7 @@ fn told(mark: &str, name: &str, detail: &str, remedy: Option<&str>) -> String {
 }
 
 /// Boots a guest without a cluster. The error says why that failed.
-pub(super) fn boot(kernel: kernel::Kernel) -> Result<(), String> {
+pub(super) fn boot(kernel: kernel::Kernel) -> Result<Option<Obstacle>, String> {
     let host = Host::look(Some(1)).map_err(|error| error.to_string())?;
     Exact::new(kernel, host, &[], None).rehearse()
 }

@@ -86,6 +86,26 @@ fn forks_give_the_same_bytes_as_boots_from_scratch() {
     assert_forks_equal_boots(&Home::with(&format!("{FORGETFUL}swarm: false")));
 }
 
+#[test(slow, needs(Kernel, Program("redis-server")))]
+fn the_ordinary_path_gives_the_same_bytes_and_counts_as_the_fast_one() {
+    let cuts = redis("everysec", "power-cut: { every: 400ms, lasts: 20ms }");
+    for workload in [format!("{FORGETFUL}swarm: false"), cuts] {
+        let home = Home::with(&workload);
+        share_boot(&home, 1..3);
+        let [fast, ordinary] = [("fast", "1"), ("ordinary", "0")].map(|(out, setting)| {
+            let mut command = run(&home, out, "1", "2");
+            command.args(["--keep", "-j1"]).env("CHAOS_FAST_PATH", setting);
+            let log = ended(command.env("CHAOS_LOG", "debug")).err;
+            assert!(log.contains("is a fork") && !log.contains("fast path has failed"), "{log}");
+            let work = Vec::from_iter(home.runs(out).iter().map(|run| run["work"].clone()));
+            assert!(work.len() == 2 && work.iter().all(Value::is_object));
+            (recorded(&home, out), work)
+        });
+        assert_eq!(fast.1, ordinary.1);
+        assert!(fast.0 == ordinary.0);
+    }
+}
+
 #[test(slow, needs(Kernel))]
 fn the_path_of_chaos_is_no_input_of_a_run() {
     let (home, elsewhere) = (Home::with(CALM), Home::new());

@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <fcntl.h>
 #include <sched.h>
+#include <setjmp.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -82,6 +83,46 @@ static void smashed(void) {
     assert(wait(&status) > 0 && WIFSIGNALED(status) && WTERMSIG(status) == SIGBUS);
 }
 
+/* Where the fast path maps the kernel: its code, its variables, and the physical memory. */
+#define KERNEL 0x7f8000000000
+static const long offsets[] = {0x10000, 0x800000, 0x10000000};
+
+static sigjmp_buf before_fault;
+
+static void print_fault(int signal, siginfo_t *info, void *context) {
+    greg_t *registers = ((ucontext_t *)context)->uc_mcontext.gregs;
+    printf("fault %d at %p, error %lld\n", info->si_code, info->si_addr, registers[REG_ERR]);
+    siglongjmp(before_fault, 1);
+}
+
+/* Only a process with many system calls gets the fast path. */
+static void catch_faults(void) {
+    static char stack[65536];
+    sigaltstack(&(stack_t){.ss_sp = stack, .ss_size = sizeof(stack)}, 0);
+    sigaction(SIGSEGV, &(struct sigaction){.sa_sigaction = print_fault, .sa_flags = SA_SIGINFO | SA_ONSTACK}, 0);
+    for (int i = 0; i < 100; i++) getppid();
+}
+
+static void stray_access(void) {
+    catch_faults();
+    for (volatile int i = 0; i < 6; i++) {
+        volatile char *address = (char *)KERNEL + offsets[i / 2];
+        if (sigsetjmp(before_fault, 1)) continue;
+        if (i % 2) *address = 1; else (void)*address;
+        abort();
+    }
+}
+
+static void stray_stack(void) {
+    catch_faults();
+    if (!sigsetjmp(before_fault, 1)) __asm__ volatile("mov %0, %%rsp; push %%rax; ud2" : : "r"(KERNEL + offsets[2]));
+}
+
+static void stray_jump(void) {
+    catch_faults();
+    if (!sigsetjmp(before_fault, 1)) ((void (*)(void))KERNEL + offsets[0])();
+}
+
 static long micros(clockid_t clock) {
     struct timespec time;
     clock_gettime(clock, &time);
@@ -116,6 +157,7 @@ int main(int count, char **words) {
     while (*++words) {
         CHECK(scattered) CHECK(sparse) CHECK(exhaust) CHECK(files) CHECK(spin)
         CHECK(breakpoint) CHECK(smashed) CHECK(tick) CHECK(cpu) CHECK(measured)
+        CHECK(stray_access) CHECK(stray_stack) CHECK(stray_jump)
         abort();
     }
 }

@@ -24,10 +24,12 @@ const HOOKS: &str = include_str!("../../kernel/hooks.diff");
 const CONFIG: &str = include_str!("../../kernel/config");
 
 /// Our files, and their places in the tree of Linux.
-const FILES: [(&str, &str); 30] = [
+const FILES: [(&str, &str); 33] = [
     ("arch/um/include/shared/chaos.h", include_str!("../../kernel/chaos.h")),
     ("arch/um/include/shared/chaos_clock.h", include_str!("../../kernel/clock.h")),
     ("arch/um/include/shared/chaos_disk.h", include_str!("../../kernel/disk.h")),
+    ("arch/um/include/shared/chaos_entry.h", include_str!("../../kernel/entry.h")),
+    ("arch/um/include/shared/chaos_fast.h", include_str!("../../kernel/fast.h")),
     ("arch/um/include/shared/chaos_stub.h", include_str!("../../kernel/stub.h")),
     ("arch/um/kernel/chaos.c", include_str!("../../kernel/chaos.c")),
     ("arch/um/kernel/chaos_channel.c", include_str!("../../kernel/channel.c")),
@@ -52,6 +54,7 @@ const FILES: [(&str, &str); 30] = [
     ("arch/um/kernel/chaos_blocks.c", include_str!("../../kernel/blocks.c")),
     ("arch/um/kernel/chaos_watchdog.c", include_str!("../../kernel/watchdog.c")),
     ("arch/um/os-Linux/skas/chaos.c", include_str!("../../kernel/host.c")),
+    ("arch/um/os-Linux/skas/chaos_fast.c", include_str!("../../kernel/fast.c")),
     ("arch/um/os-Linux/skas/chaos_snapshot.c", include_str!("../../kernel/snapshot.c")),
     ("arch/um/os-Linux/skas/chaos_limits.c", include_str!("../../kernel/limits.c")),
     ("arch/um/os-Linux/skas/chaos_stubs.c", include_str!("../../kernel/stubs.c")),
@@ -192,11 +195,13 @@ fn make(
         make
     };
     run(interrupt, make().arg("allnoconfig"))?;
+    let linux = |variables: &[&str]| {
+        run(interrupt, make().arg(format!("-j{jobs}")).args(variables).arg("linux"))
+    };
     let (sender, result) = mpsc::channel();
     thread::scope(|scope| {
-        scope.spawn(move || {
-            sender.send(run(interrupt, make().arg(format!("-j{jobs}")).arg("linux")))
-        });
+        // Not every C library can be linked at the high address of the fast path. The objects fit both addresses.
+        scope.spawn(move || sender.send(linux(&[]).or_else(|_| linux(&["CHAOS_LINK_LOW=1"]))));
         loop {
             match result.recv_timeout(Duration::from_secs(20)) {
                 Err(RecvTimeoutError::Timeout) => {

@@ -79,6 +79,7 @@ impl Exact {
                 let (mut machine, report) =
                     self.start(&order, &key.loops, detection, number, watch)?;
                 let Report::Booted(booted) = report else { return Err(out_of_turn()) };
+                machine.end_boot();
                 let (_, expired) = events::read(&machine.log(watch)?, None);
                 loops::reject_computations(&key.loops, 0, &expired)?;
                 Ok((machine, booted))

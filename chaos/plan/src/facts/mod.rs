@@ -15,6 +15,7 @@ pub mod probe;
 mod redaction;
 #[cfg(test)]
 mod tests;
+pub mod work;
 
 pub use redaction::hide_secrets;
 
@@ -23,6 +24,7 @@ use crate::facts::log_times::LogTimes;
 use crate::facts::machine_log::MachineLog;
 use crate::facts::notes::{Assertion, Note};
 use crate::facts::probe::Samples;
+use crate::facts::work::Work;
 use chaos_checker::{Budget, Event};
 use chaos_node::{Nanos, NodeId, Observation};
 use chaos_property::{Execution, Fact, Repeat, Run, Terms, Timeline, Traced};
@@ -44,6 +46,9 @@ pub struct Facts {
     pub declared: Vec<Assertion>,
     /// Whether an exact run was executed only once. Its [`Repeat`] then means nothing.
     pub is_unrepeated: bool,
+    /// Only the host knows it, and it is no part of the stored trace.
+    #[serde(skip)]
+    pub work: Option<Work>,
 }
 
 /// When and where a fact was recorded.
