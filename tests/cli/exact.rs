@@ -1,5 +1,6 @@
 //! Exact runs.
 
+mod cost;
 mod disks;
 mod loops;
 mod shell;

@@ -15,11 +15,12 @@
 use nix::errno::Errno;
 use nix::fcntl::{OFlag, open};
 use nix::mount::{MsFlags, mount};
-use nix::sched::{CloneFlags, unshare};
+use nix::sched::{CloneFlags, setns, unshare};
 use nix::sys::stat::Mode;
 use nix::sys::statfs::{TMPFS_MAGIC, statfs};
-use nix::unistd::{chdir, getegid, geteuid, write};
+use nix::unistd::{chdir, chroot, fchdir, getegid, geteuid, write};
 use std::ffi::{CStr, CString};
+use std::fs::File;
 use std::io;
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::process::CommandExt;
@@ -67,6 +68,48 @@ pub fn cover(command: &mut Command, binds: &[(PathBuf, PathBuf)], folder: &Path)
     };
     // SAFETY: between fork and exec it only makes system calls, and allocates nothing.
     unsafe { command.pre_exec(enter) };
+}
+
+/// Like [`cover`], but for the calling thread and its new children, until it is dropped.
+///
+/// Code between fork and exec needs a copy of this whole process. Without any, `Command` uses `vfork`.
+#[derive(Debug)]
+pub struct CoveredThread {
+    mounts: File,
+    root: File,
+    folder: File,
+}
+
+impl CoveredThread {
+    /// From then on, the thread has a working directory of its own.
+    pub fn new(binds: &[(PathBuf, PathBuf)]) -> io::Result<CoveredThread> {
+        let [mounts, root, folder] = ["/proc/thread-self/ns/mnt", "/", "."].map(File::open);
+        let covered = CoveredThread { mounts: mounts?, root: root?, folder: folder? };
+        unshare(CloneFlags::CLONE_FS)?;
+        // Returning needs a further capability, so that is tried before the thread leaves.
+        setns(&covered.mounts, CloneFlags::CLONE_NEWNS)?;
+        covered.restore_folders()?;
+        unshare(CloneFlags::CLONE_NEWNS)?;
+        for (from, to) in binds {
+            mount(Some(from), to, None::<&CStr>, MsFlags::MS_BIND, None::<&CStr>)?;
+        }
+        Ok(covered)
+    }
+
+    /// Entering a mount namespace resets both.
+    fn restore_folders(&self) -> nix::Result<()> {
+        fchdir(&self.root)?;
+        chroot(".")?;
+        fchdir(&self.folder)
+    }
+}
+
+impl Drop for CoveredThread {
+    fn drop(&mut self) {
+        if setns(&self.mounts, CloneFlags::CLONE_NEWNS).is_ok() {
+            let _ = self.restore_folders();
+        }
+    }
 }
 
 fn replace_hosts(hosts: &CStr) -> io::Result<()> {

@@ -21,6 +21,8 @@ use tokio::time::timeout;
 /// The silence that ends a greeting or a response. It outlasts a delayed ACK, for which a second segment may wait.
 const QUIET: Duration = Duration::from_millis(60);
 const LONGEST: usize = 1 << 20;
+/// The bytes that fit into a segment of any TCP connection.
+const MIN_SEGMENT: usize = 536;
 
 /// How the nodes of a cluster delimit what they send.
 #[derive(Debug, Default)]
@@ -34,6 +36,7 @@ pub(super) struct Framing {
 pub(super) struct Lines {
     stream: TcpStream,
     greeting: Greeting,
+    has_sent: bool,
     learned: Arc<Mutex<Learned>>,
 }
 
@@ -41,8 +44,12 @@ impl Lines {
     /// Connects, and skips the greeting.
     pub(super) async fn open(to: SocketAddr, learned: &Arc<Mutex<Learned>>) -> io::Result<Lines> {
         let stream = TcpStream::connect(to).await?;
-        stream.set_nodelay(true)?;
-        let mut lines = Lines { stream, greeting: Greeting::default(), learned: learned.clone() };
+        let mut lines = Lines {
+            stream,
+            greeting: Greeting::default(),
+            has_sent: false,
+            learned: learned.clone(),
+        };
         let (known, mut received) = (lock(learned).framing.greeting.clone(), Vec::new());
         match known {
             Some(greeting) => {
@@ -64,6 +71,10 @@ impl Lines {
         is_explained: &dyn Fn(&Response) -> bool,
     ) -> io::Result<Response> {
         let response = |bytes: &[u8]| Response::of_text(Protocol::Tcp, 0, bytes, &[]);
+        // Nagle's algorithm never delays the first segment, and most operations have no other.
+        if std::mem::replace(&mut self.has_sent, true) || line.len() > MIN_SEGMENT {
+            self.stream.set_nodelay(true)?;
+        }
         self.stream.write_all(line.as_bytes()).await?;
         let mut received = Vec::new();
         self.read(&mut received).await?;

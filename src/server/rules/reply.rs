@@ -2,7 +2,6 @@
 
 use super::Learned;
 use super::client::{EMPTY, RuleClient};
-use super::frames::Frames;
 use super::meaning::{NO_ACKNOWLEDGEMENT, NO_VALUE, Stated};
 use super::redirect;
 use super::response::{Response, pointer};
@@ -168,9 +167,7 @@ impl RuleClient {
         let result = match shape {
             Returns::Text | Returns::Texts | Returns::Message => {
                 let names = [op.key.plain()].into_iter().chain(self.id(op, &Value::Nil));
-                self.frames
-                    .get_or_init(|| Frames::of(&self.rules))
-                    .remove(result, &Vec::from_iter(names))
+                self.frames.remove(result, &Vec::from_iter(names))
             }
             _ => result,
         };

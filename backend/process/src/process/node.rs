@@ -12,7 +12,7 @@ use super::stat::cpu_of;
 use super::stderr::{StderrThread, Tail, set_nonblocking};
 use super::syncs::{Syncs, intercept};
 use super::terminal;
-use chaos_backend_sys::isolate::{cover, isolate};
+use chaos_backend_sys::isolate::{CoveredThread, cover, isolate};
 use chaos_backend_sys::process::{control_terminal, die_with_parent, reap};
 use chaos_node::Nanos;
 use chaos_os::sync::lock;
@@ -197,12 +197,16 @@ pub(super) fn start(
         Kind::Driver => isolate(&mut builder, false, hosts),
         _ => {}
     }
-    if !command.binds.is_empty() {
+    // A client may start for each operation, so it should not cost a copy of the tester.
+    let is_covered_early = command.kind == Kind::Client && !command.binds.is_empty();
+    let covered = is_covered_early.then(|| CoveredThread::new(&command.binds).ok()).flatten();
+    if covered.is_none() && !command.binds.is_empty() {
         cover(&mut builder, &command.binds, folder);
     }
     let (syncs, statfs) = (command.intercepted, command.has_cgroup_files);
     let syncs = (syncs || statfs).then(|| intercept(&mut builder, syncs, statfs)).transpose()?;
     let mut child = builder.spawn()?;
+    drop(covered);
     // Without an answer the process could never sync.
     let syncs = syncs.map(|socket| Syncs::of_child(&socket)).transpose().inspect_err(|_| {
         let _ = child.kill().and_then(|()| child.wait());

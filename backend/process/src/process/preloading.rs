@@ -1,18 +1,26 @@
 //! Loads a library of chaos into the processes of a node.
 
+use crate::antithesis::PRELOADED;
 use std::collections::BTreeMap;
 use std::fs::{self, Permissions};
 use std::io;
 use std::os::unix::fs::PermissionsExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
-/// Other processes may have the file mapped, so it is written once, for all users.
-pub(super) fn install(path: &Path, bytes: &[u8]) -> io::Result<()> {
+/// Returns the file's path for a node that sees `directory` as `visible`. Other processes may have the file mapped, so it
+/// is written once, for all users.
+pub(super) fn install(
+    directory: &Path,
+    visible: &Path,
+    name: &str,
+    bytes: &[u8],
+) -> io::Result<PathBuf> {
+    let path = directory.join(PRELOADED).join(name);
     if !path.exists() {
-        fs::write(path, bytes)?;
-        fs::set_permissions(path, Permissions::from_mode(0o755))?;
+        fs::write(&path, bytes)?;
+        fs::set_permissions(&path, Permissions::from_mode(0o755))?;
     }
-    Ok(())
+    Ok(visible.join(PRELOADED).join(name))
 }
 
 pub(super) fn preload(env: &mut BTreeMap<String, String>, library: &Path) {

@@ -25,13 +25,13 @@ pub fn offers(rules: &HttpRules, f: &str) -> bool {
 /// Whether the rule of this operation names one of the [`handles`], by `${id}` or by a captured value.
 pub fn needs_handle(rules: &HttpRules, f: &str) -> bool {
     let has = |place| rule(rules, f).is_some_and(|rule| rule.has(place));
-    let names_handle = match offers(rules, CREATE) {
+    let names_handle = || match offers(rules, CREATE) {
         true => has("id") && has("key"),
         false => has("id") || (offers(rules, f) && rules.has_in_header("id")),
     };
     handles().any(|(gives, needs)| {
         needs == f
-            && (names_handle
+            && (names_handle()
                 || captures(rules, gives).any(|name| {
                     name != "id" && has(name) && captures(rules, f).all(|own| own != name)
                 }))

@@ -25,8 +25,10 @@ use std::pin::pin;
 use std::rc::Rc;
 use std::sync::Arc;
 
-/// Replaces [`TICK`] while the fault `idle` lasts, and in the overtime of an exact run.
+/// The longest time between two ticks of a cluster that must be watched.
 const IDLE_TICK: Nanos = Nanos::from_secs(1);
+/// In an exact run, the time between two ticks is this fraction of the time since the last change.
+const BACKOFF: u64 = 32;
 
 pub struct Cluster {
     pub(super) context: Context,
@@ -37,6 +39,10 @@ pub struct Cluster {
     pub(super) lag: Lag,
     pub(super) traffic: Traffic,
     pub(super) overtime: Rc<Overtime>,
+    /// When a node last started or exited, a fault was injected or a final task began.
+    changed: Nanos,
+    /// Whether the next tick is later than usual.
+    has_backed_off: bool,
     /// Last, so that they outlive the nodes.
     pub(super) surroundings: Surroundings,
 }
@@ -53,6 +59,8 @@ impl Cluster {
             lag: Lag::new(&context),
             traffic: Traffic::default(),
             overtime: Rc::default(),
+            changed: context.now(),
+            has_backed_off: false,
             surroundings: Surroundings::default(),
             context,
             nodes,
@@ -185,14 +193,32 @@ impl Cluster {
         Ok(())
     }
 
-    fn tick(&mut self, at: Nanos) -> Result<(), String> {
+    /// Minutes of virtual time in which nothing changes must cost little. In real time, ticks measure the lag.
+    fn time_to_next_tick(&self, at: Nanos) -> Nanos {
         let site = &self.context.site;
-        // A test that hangs for minutes of virtual time must cost little.
-        let is_patient = site.spec.target.is_test() && site.world.is_deterministic();
-        let is_overdue = site.world.is_deterministic() && self.overtime.overdue().is_some();
-        let tick =
-            if is_overdue || at + IDLE_TICK < self.faults.idle_until() { IDLE_TICK } else { TICK };
-        self.context.after(if is_patient { TICK.max(at / 32) } else { tick }, Timer::Tick);
+        if !site.world.is_deterministic() {
+            return if at + IDLE_TICK < self.faults.idle_until() { IDLE_TICK } else { TICK };
+        }
+        // Health checks have intervals, and a program with an SDK may wait for a quiet period.
+        let is_watched = site.spec.target.has_containers() || self.context.assertions.has_sdk();
+        let longest =
+            if is_watched && !site.spec.target.is_test() { IDLE_TICK } else { Nanos::MAX };
+        (at.saturating_sub(self.changed) / BACKOFF).clamp(TICK, longest)
+    }
+
+    /// Something has changed, so ticks are frequent again.
+    pub(super) fn end_backoff(&mut self) {
+        self.changed = self.now();
+        if std::mem::take(&mut self.has_backed_off) {
+            self.context.events.cancel(|timer| matches!(timer, Timer::Tick));
+            self.context.after(TICK, Timer::Tick);
+        }
+    }
+
+    fn tick(&mut self, at: Nanos) -> Result<(), String> {
+        let interval = self.time_to_next_tick(at);
+        self.has_backed_off = interval > TICK;
+        self.context.after(interval, Timer::Tick);
         self.measure();
         if self.overtime.overdue().is_some()
             && let Some(reason) = self.nodes.unreachable_peer(&self.context.site)
@@ -224,6 +250,7 @@ impl Cluster {
                 nodes.printed(context, node, start, &bytes)?;
             }
             Event::Closed(Source::Node { node, start }) => {
+                self.end_backoff();
                 self.check_exit(node, start, Nanos::from_millis(1))?;
             }
             Event::Lines(Source::Command(id), bytes) => {
@@ -258,6 +285,7 @@ impl Cluster {
 
     /// Starts a node. Returns how long the next node of a booting cluster waits.
     pub(super) fn start(&mut self, id: NodeId) -> Result<Nanos, String> {
+        self.end_backoff();
         self.traffic.conclude(&mut self.context, &self.nodes, id);
         let Cluster { context, nodes, services, faults, .. } = self;
         // The new process may truncate a file of the old one.
@@ -318,6 +346,7 @@ impl Cluster {
         decided: Nanos,
     ) -> Result<(), String> {
         log::trace!("seed {} at {decided}: {order:?}", self.context.site.spec.seed);
+        self.end_backoff();
         match self.faults.inject(&mut self.context, &mut self.nodes, planned, order, decided)? {
             Restart::Nobody => Ok(()),
             Restart::Node(id) => self.start(id).map(drop),

@@ -165,6 +165,7 @@ async fn last_tasks(
 ) -> Result<(), String> {
     for task in tasks {
         cluster.set_overdue(None);
+        cluster.end_backoff();
         let status = match task {
             Task::AwaitHealth(_) => RunStatus::Awaiting(Stage::Services),
             Task::AwaitElection(_) => RunStatus::Awaiting(Stage::Election),
@@ -314,11 +315,13 @@ impl Run<'_, '_> {
                 self.driver.end_overtime();
             }
             let now = self.cluster.now();
-            if self.driver.overdue(now).is_some() && now >= self.next_look {
+            let mut overdue = self.driver.overdue(now);
+            if overdue.is_some() && now >= self.next_look {
                 self.next_look = now * 2;
                 decided::end_needless_wait(self.cluster, self.plan, self.driver);
+                overdue = self.driver.overdue(now);
             }
-            self.cluster.set_overdue(self.driver.overdue(now));
+            self.cluster.set_overdue(overdue);
             // Counting the faults is too costly for each event.
             if now >= self.next_status && self.checkpoints.is_none() {
                 self.next_status = now + STATUS_INTERVAL;
@@ -355,7 +358,9 @@ impl Run<'_, '_> {
     /// all that nodes have printed.
     fn poll_driver(&mut self) -> Result<(), String> {
         let mut now = self.cluster.now();
-        if self.driver.is_between_steps(now) {
+        if self.plan.script.is_empty() {
+            return self.execute_commands(now);
+        } else if self.driver.is_between_steps(now) {
             self.cluster.catch_up()?;
             self.pass_news()?;
             now = self.cluster.now();
@@ -482,6 +487,10 @@ impl Run<'_, '_> {
         if self.driver.faults().len() > known {
             announce(self.cluster, self.driver.faults(), known);
         }
+        self.execute_commands(now)
+    }
+
+    fn execute_commands(&mut self, now: Nanos) -> Result<(), String> {
         while let Some(command) = self.driver.command() {
             let (at, news) = match command {
                 Command::Wake { at, alarm } => (at, News::Alarm(alarm)),
