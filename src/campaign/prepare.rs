@@ -221,7 +221,7 @@ impl Campaign {
         }
         if let Some(search) = &surroundings.search {
             runs = runs.saturating_add(
-                options.runs.and(options.fixed_runs()).unwrap_or(search.default_count()),
+                options.runs.and(options.fixed_runs()).unwrap_or(search.default_count),
             );
             options.random = search.saved.options.random;
             start.inherited_recipe = Some(serde_json::to_value(&search.saved).usage()?);
@@ -240,6 +240,12 @@ impl Campaign {
             None => workload.diagnostics.extend([Diagnostic::NoNewRuns]),
         }
         campaign.spec.surroundings = surroundings;
+        let spec = &mut campaign.spec;
+        if let Source::Plan(plan) = &spec.source
+            && let Some((_, claim)) = spec.claim(plan)
+        {
+            spec.start.verifying_trials = claim.trials(spec.options.world.kind());
+        }
         Ok(Campaign { resumed: journal, ..campaign })
     }
 

@@ -8,7 +8,8 @@
 use super::worlds::shown::Show;
 use crate::record::CampaignEvent;
 use chaos::driver::RunStatus;
-use chaos::experiment::{Conclusion, Experiment, Purpose, Trial, TrialId};
+use chaos::experiment::verification::Milestone;
+use chaos::experiment::{Conclusion, Experiment, Trial, TrialId};
 use chaos::facts::Recorded;
 use chaos::finding::Case;
 use chaos::plan::{Plan, Size};
@@ -65,10 +66,6 @@ pub(super) trait RunSource<T>: Sync {
 
     /// See [`Batch::reached`].
     fn reached(&self, _plan: &Plan, _time: Nanos) {}
-
-    fn trial_began(&self, _purpose: Purpose) {}
-
-    fn trial_ended(&self, _purpose: Purpose) {}
 }
 
 /// Executes all runs and their experiments. `concluded` may take long, because the other CPUs go on meanwhile.
@@ -163,16 +160,22 @@ impl<T> State<T> {
         Some((number, plan))
     }
 
-    fn observe(&mut self, number: usize, case: Case) -> Option<Conclusion<T>> {
+    /// None if the trial is no longer needed.
+    fn observe(
+        &mut self,
+        number: usize,
+        case: Case,
+    ) -> Option<(Vec<Milestone>, Option<Conclusion<T>>)> {
         let (key, trial) = self.running.remove(&number)?;
         let experiment = &mut self.tasks.get_mut(&key)?.experiment;
         experiment.observe(trial, case);
         let conclusion = experiment.conclusion();
+        let milestones = experiment.take_milestones();
         self.running.retain(|_, (task, trial)| *task != key || experiment.awaits(*trial));
         if conclusion.is_some() {
             self.tasks.remove(&key);
         }
-        conclusion
+        Some((milestones, conclusion))
     }
 }
 
@@ -237,7 +240,6 @@ impl<'a, T> Scheduler<'a, T> {
     fn propose(&self, wanted: Wanted) -> Option<(usize, Plan)> {
         loop {
             let (number, plan) = lock(&self.state).propose(wanted)?;
-            self.notify(number, RunSource::trial_began);
             let Err(problem) = plan.check(self.trials.targets) else { return Some((number, plan)) };
             self.trial_ended(number, plan, Recorded::inconclusive(problem));
         }
@@ -250,17 +252,14 @@ impl<'a, T> Scheduler<'a, T> {
         let expired = || began.elapsed() > CHECK_TIMEOUT || (self.trials.stop)();
         let budget = Budget { expired: &expired, ..Budget::default() };
         let case = Case::check(plan, execution, &context.accepted, &budget);
-        self.notify(number, RunSource::trial_ended);
-        let conclusion = lock(&self.state).observe(number, case);
+        let Some((milestones, conclusion)) = lock(&self.state).observe(number, case) else {
+            return;
+        };
+        for milestone in milestones {
+            (self.show)(&CampaignEvent::Verified(milestone));
+        }
         if let Some(conclusion) = conclusion {
             (self.concluded)(conclusion);
-        }
-    }
-
-    fn notify(&self, number: usize, event: fn(&(dyn RunSource<T> + 'a), Purpose)) {
-        let trial = lock(&self.state).running.get(&number).map(|(_, trial)| *trial);
-        if let Some((runs, trial)) = self.runs.zip(trial) {
-            event(runs, trial.purpose);
         }
     }
 

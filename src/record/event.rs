@@ -4,6 +4,7 @@ use super::end::CampaignEnd;
 use super::run::{RunRecord, ShrunkRun};
 use super::start::CampaignStart;
 use chaos::driver::RunStatus;
+use chaos::experiment::verification::Milestone;
 use chaos::plan::Size;
 use chaos_node::Nanos;
 
@@ -72,10 +73,8 @@ pub enum CampaignEvent {
         /// Those that passed before an interruption.
         done: u64,
     },
-    /// The first schedules have passed, and an execution of an original plan begins.
-    VerifyingOriginal,
-    /// One of those trials is over.
-    VerificationAdvanced,
+    /// That verification has advanced.
+    Verified(Milestone),
     /// The user pressed Ctrl-C: runs in progress are cancelled.
     Interrupted,
     Ended(Box<CampaignEnd>),

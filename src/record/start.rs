@@ -51,6 +51,9 @@ pub struct CampaignStart {
     /// The finding whose fix they verify.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub verifies: Option<Box<SavedFinding>>,
+    /// The trials that a right fix takes besides those runs.
+    #[serde(skip)]
+    pub verifying_trials: u64,
     /// The options and the text of the workloads, for `--resume` and `chaos merge`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recipe: Option<serde_json::Value>,

@@ -209,9 +209,15 @@ fn half_a_fix_fails_a_verification_and_a_whole_one_states_its_limits() {
     {
         assert!(half.words().contains(text), "{half}");
     }
+    let [refuted, shrinking] = ["not fixed: ", "shrinking "].map(|text| half.err.find(text));
+    assert!(refuted.is_some() && refuted < shrinking, "{half}");
     home.write("edit", "right");
     let fixed = home.uncached(command, &[]).code(0);
-    assert!(fixed.words().contains("in which it was found passes. 12 new runs passed."), "{fixed}");
+    assert!(fixed.words().contains("in which it was found passes. 6 new runs passed."), "{fixed}");
+    let stages = "8 other schedules pass\nthe larger run in which it was found passes\nsearching with 6 new runs\n";
+    let lines = fixed.err.split_inclusive('\n').filter(|line| stages.contains(line));
+    assert_eq!(String::from_iter(lines), stages, "{fixed}");
+    assert!(fixed.last_line().starts_with("✓ 17 executions passed"), "{fixed}");
 }
 
 #[test(slow, needs(Python))]

@@ -1,6 +1,7 @@
 //! The two sides of an experiment: its function asks a [`Lab`] for trials, and a scheduler drives the [`Experiment`].
 
 use super::jobs::Watch;
+use super::verification::Milestone;
 use crate::check::{Property, Status};
 use crate::finding::{Case, Id};
 use crate::plan::Plan;
@@ -138,8 +139,15 @@ impl<T> Experiment<T> {
     pub fn conclusion(&mut self) -> Option<Conclusion<T>> {
         let polled = self.function.as_mut().poll(&mut task::Context::from_waker(Waker::noop()));
         let Poll::Ready(value) = polled else { return None };
-        let State { log, is_unfinished, .. } = std::mem::take(&mut *self.lab.state());
+        let mut state = self.lab.state();
+        let State { log, is_unfinished, milestones, .. } = std::mem::take(&mut *state);
+        state.milestones = milestones;
         Some(Conclusion { value, trials: log, is_unfinished })
+    }
+
+    /// Those since the last call.
+    pub fn take_milestones(&mut self) -> Vec<Milestone> {
+        std::mem::take(&mut self.lab.state().milestones)
     }
 
     /// The next trial, unless more than `ahead` results are still unread. With 0 it is a trial that is certainly needed.
@@ -193,6 +201,7 @@ struct State {
     queues: BTreeMap<usize, Queue>,
     series: usize,
     log: Vec<Logged>,
+    milestones: Vec<Milestone>,
     /// The symptoms so far, each with whether an accepted finding could explain it.
     seen: BTreeSet<(String, bool)>,
     is_stopped: bool,
@@ -263,6 +272,10 @@ impl Lab {
     /// One trial. None if the experiment was stopped.
     pub(super) async fn execute(&self, purpose: Purpose, plan: Plan) -> Option<Case> {
         Some(self.series(purpose, 1, move |_| plan.clone()).next().await?.1)
+    }
+
+    pub(super) fn report(&self, milestone: Milestone) {
+        self.state().milestones.push(milestone);
     }
 
     pub(super) fn is_unfinished(&self) -> bool {

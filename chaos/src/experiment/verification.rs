@@ -47,6 +47,17 @@ const ORIGINAL_SCHEDULES: u64 = 2;
 
 const OTHER_FAILURE: &str = "another failure occurred, so fix or accept that first";
 
+/// What a verification reports while it runs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Milestone {
+    /// One of its [trials](Claim::trials) was judged.
+    Trial,
+    /// So many neighbours have passed.
+    Schedules(u64),
+    /// The original plans have passed.
+    Originals,
+}
+
 /// The claim that a saved failure is fixed.
 #[derive(Clone)]
 pub struct Claim {
@@ -143,6 +154,11 @@ pub struct Verification {
 }
 
 impl Verification {
+    /// Its trials that are over, apart from controls and from original plans without a verdict.
+    pub fn trials(&self) -> u64 {
+        self.now.of + self.inconclusive + self.original.of
+    }
+
     pub fn has_failed(&self) -> bool {
         [self.now, self.original, self.new_runs].iter().any(|rate| rate.failed > 0)
     }
@@ -322,6 +338,7 @@ impl Verifier<'_> {
     /// Whether a trial shows the failure. None if it could not have.
     fn judge(&mut self, trial: Case) -> Option<bool> {
         let Claim { signature, witnesses, .. } = self.claim;
+        self.lab.report(Milestone::Trial);
         let result = TrialResult::of(&trial, signature, witnesses, &self.lab.context.accepted);
         match result {
             TrialResult::SameFailure | TrialResult::Sibling | TrialResult::OtherFailure => {
@@ -342,7 +359,8 @@ impl Verifier<'_> {
 
     /// Goes on until so many have a verdict.
     async fn neighbours(&mut self, needed: u64) {
-        let first = self.result.now.of + self.result.inconclusive;
+        let passed = self.result.now.of;
+        let first = passed + self.result.inconclusive;
         let center = on_behalf_of(&self.run.plan, "another schedule", self.run.plan.clone());
         let count = (needed + MAX_INCONCLUSIVE) as usize;
         let mut trials = self.lab.series(Purpose::AnotherSchedule, count, move |number| {
@@ -366,6 +384,9 @@ impl Verifier<'_> {
                     Some(format!("{MAX_INCONCLUSIVE} schedules had no verdict on it"));
             }
         }
+        if self.result.now.of > passed && self.result.now.of >= needed && self.is_open() {
+            self.lab.report(Milestone::Schedules(self.result.now.of));
+        }
     }
 
     /// A right fix may refuse an operation during a fault, as an isolated leader must. But it serves it without faults.
@@ -385,6 +406,9 @@ impl Verifier<'_> {
             plans.extend((1..ORIGINAL_SCHEDULES).map(|number| neighbour(original, number)));
         }
         self.result.original = self.others(Purpose::OriginalPlan, "original plan", &plans).await;
+        if self.result.original.of > 0 && self.is_open() && !self.lab.is_unfinished() {
+            self.lab.report(Milestone::Originals);
+        }
     }
 
     /// These plans have other faults than the counterexample, so each gets the controls and acceptances of any run.

@@ -113,6 +113,12 @@ impl Search {
         }
     }
 
+    /// Leaves the runs of its list to the other strategies.
+    #[must_use]
+    pub fn without_list(self) -> Search {
+        Search { list: None, ..self }
+    }
+
     /// Whether it must get the result of every slot.
     pub fn observes(&self) -> bool {
         self.list.is_some() || self.strategies.iter().any(|it| it.observes())

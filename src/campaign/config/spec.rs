@@ -175,18 +175,19 @@ impl Spec {
     /// Every shard measures the boot of the campaign's first seed, so all decide alike. A protocol that chaos hosts boots
     /// at once, and all runs of a test share one boot anyway.
     pub fn measure_boots(&mut self, world: &dyn World, interrupt: &Interrupt) {
-        let Source::Workloads(workloads) = &self.source else { return };
         if !self.options.world.exact || self.order.runs == Some(1) {
             return;
         }
-        for (index, workload) in workloads.iter().enumerate() {
+        let mut sharers = BTreeMap::new();
+        for (index, workload) in self.searched().iter().enumerate() {
             if workload.is_external && !workload.target.is_test() {
-                let first =
-                    self.options.world.assign_boot(draw::plan(workload, self.start.seed), 0);
+                let turn = Turn { workload: index, number: 0 };
+                let first = self.assign_boot(draw::plan(workload, self.start.seed), turn);
                 let work = world.boot_work(&first, &|| interrupt.is_set());
-                self.sharers.insert(index, work.map_or(1, Boot::sharers));
+                sharers.insert(index, work.map_or(1, Boot::sharers));
             }
         }
+        self.sharers = sharers;
     }
 
     pub fn sharers(&self, workload: usize) -> u64 {
@@ -194,13 +195,14 @@ impl Spec {
     }
 
     pub fn assign_boot(&self, mut plan: Plan, turn: Turn) -> Plan {
+        let mut world = &self.options.world;
         if let (Source::Plan(present), Some(NewRuns { saved, .. })) =
             (&self.source, &self.surroundings.search)
         {
             use_programs(present, &mut plan);
-            return saved.options.world.assign_boot(plan, turn.number);
+            world = &saved.options.world;
         }
-        self.options.world.assign_shared_boot(plan, turn.number, self.sharers(turn.workload))
+        world.assign_shared_boot(plan, turn.number, self.sharers(turn.workload))
     }
 }
 

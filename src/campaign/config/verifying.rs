@@ -38,17 +38,15 @@ pub struct NewRuns {
     pub workload: Workload,
     /// The campaign's description, with only this workload.
     pub saved: SavedOptions,
+    /// The number of runs without `-n`.
+    pub default_count: u64,
+    /// Whether the failure was found in a listed situation, or needs long values. Otherwise those do not bear on it.
+    pub needs_list: bool,
 }
 
-impl NewRuns {
-    /// Enough for each strategy to have its turn. Simulations and tests are cheaper than clusters, and their failures are rarer.
-    pub fn default_count(&self) -> u64 {
-        match self.saved.options.world.kind() {
-            WorldKind::Sim => 200,
-            _ if self.workload.target.is_test() => 30,
-            _ => search::MIN_RUNS,
-        }
-    }
+fn needs_list(plan: &Plan) -> bool {
+    plan.max_value_size > 0
+        || plan.lineage.as_ref().is_some_and(|lineage| lineage.strategy == search::LIST)
 }
 
 impl Surroundings {
@@ -87,7 +85,17 @@ impl Surroundings {
             keep_needed_faults(&mut workload, &finding.id);
             saved.options.world =
                 WorldOptions { machine: saved.options.world.machine, ..options.world.clone() };
-            found.search = Some(NewRuns { workload, saved });
+            let needs_list = found.originals.iter().chain([plan]).any(needs_list);
+            let is_certain = finding.before.is_some_and(|rate| rate.failed == rate.of);
+            let default_count = match options.world.kind() {
+                // Simulations and tests are cheaper than clusters, and their failures are rarer.
+                WorldKind::Sim => 200,
+                _ if workload.target.is_test() => 30,
+                // The first runs have fault sequences, which soon find a failure that every schedule showed.
+                _ if is_certain && !needs_list => search::MIN_RUNS / 2,
+                _ => search::MIN_RUNS,
+            };
+            found.search = Some(NewRuns { workload, saved, default_count, needs_list });
         }
         for original in &mut found.originals {
             use_programs(plan, original);

@@ -164,18 +164,6 @@ impl RunSource<Checked> for Runs<'_> {
         }
     }
 
-    fn trial_began(&self, purpose: Purpose) {
-        if purpose == Purpose::OriginalPlan {
-            lock(&self.results).emit(&CampaignEvent::VerifyingOriginal);
-        }
-    }
-
-    fn trial_ended(&self, purpose: Purpose) {
-        if matches!(purpose, Purpose::AnotherSchedule | Purpose::OriginalPlan | Purpose::NewRun) {
-            lock(&self.results).emit(&CampaignEvent::VerificationAdvanced);
-        }
-    }
-
     fn ended(&self, plan: Plan, execution: Recorded, opened: Option<OpenedFiles>) -> Task<Checked> {
         let (context, began) = (self.context(&plan), Instant::now());
         let expired = || began.elapsed() > CHECK_TIMEOUT || self.is_stopped();

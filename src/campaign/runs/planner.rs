@@ -39,7 +39,12 @@ impl<'a> Planner<'a> {
         let search = |index: usize| match spec.searched().get(index) {
             Some(workload) if !spec.options.random => {
                 let (world, shard) = (spec.options.world.kind(), spec.order.shard);
-                Search::of_shard(workload, world, shard.number(0) as usize, shard.of() as usize)
+                let (index, shards) = (shard.number(0) as usize, shard.of() as usize);
+                let search = Search::of_shard(workload, world, index, shards);
+                match &spec.surroundings.search {
+                    Some(new_runs) if !new_runs.needs_list => search.without_list(),
+                    _ => search,
+                }
             }
             _ => Search::default(),
         };

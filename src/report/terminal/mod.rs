@@ -16,6 +16,8 @@ use crate::record::{
     CampaignEnd, CampaignEvent, CampaignStart, RunRecord, ShrunkRun, Sink, Status,
 };
 use chaos::diagnostic::{Diagnostic, Severity};
+use chaos::experiment::verification::Milestone;
+use chaos::finding::Signature;
 use chaos::plan::Property;
 use chaos::text;
 use chaos::text::Paint;
@@ -50,6 +52,8 @@ pub struct Terminal {
     is_slow: bool,
     /// Whether the user knows that clients slow the campaign down.
     has_named_cost: bool,
+    /// The failure whose fix `--verify` tests, until a run has failed.
+    verifies: Option<Signature>,
     /// What the bar shows, also while no event comes.
     shown: Arc<Mutex<Progress>>,
     detail: Detail,
@@ -96,6 +100,7 @@ impl Terminal {
             failed,
             is_slow,
             has_named_cost: false,
+            verifies: None,
             shown,
             detail,
             began,
@@ -106,6 +111,7 @@ impl Terminal {
     fn start(&mut self, start: &CampaignStart) -> io::Result<()> {
         self.began = Instant::now();
         self.progress = Progress::of(start);
+        self.verifies = start.verifies.as_ref().map(|finding| finding.signature());
         self.say(&headline(start))?;
         let faults = start.workloads.iter().flat_map(|workload| &workload.faults);
         let faults: BTreeSet<&str> = faults.map(String::as_str).collect();
@@ -134,7 +140,7 @@ impl Terminal {
         }
         match &mut self.face {
             Face::Bar(bar) => {
-                bar.set_length(start.runs.unwrap_or(0));
+                bar.set_length(self.progress.executions().1.unwrap_or(0));
                 bar.set_style(style(start));
                 bar.set_message(self.progress.line(Duration::ZERO));
                 bar.set_draw_target(ProgressDrawTarget::stderr());
@@ -157,10 +163,7 @@ impl Terminal {
         let is_announced = self.progress.has_failed(&run.workload, run.seed);
         self.progress.ended(run);
         if let Some(runs) = self.progress.begins_new_runs(run, self.began.elapsed()) {
-            self.say(&format!(
-                "all of that passes; searching with {}",
-                words::count(runs, "new run")
-            ))?;
+            self.say(&format!("searching with {}", words::count(runs, "new run")))?;
         }
         self.refresh();
         if !is_announced {
@@ -205,6 +208,14 @@ impl Terminal {
                 }
                 _ => {}
             }
+        }
+        // Further trials may take long, and cannot change this.
+        let open = run.failures.iter().filter(|failure| !failure.is_accepted);
+        if let Some(signature) = self.verifies.take_if(|_| open.clone().next().is_some()) {
+            self.say(match open.clone().any(|failure| signature.matches(failure)) {
+                true => "not fixed: that is the same failure",
+                false => "not verified: that is another failure",
+            })?;
         }
         Ok(())
     }
@@ -289,14 +300,14 @@ impl Sink for Terminal {
                     "the counterexample passes now; trying {schedules} other schedules for: {title}"
                 ))?;
             }
-            CampaignEvent::VerifyingOriginal => {
-                if self.progress.begins_original() {
-                    self.say(
-                        "those schedules pass so far; trying the larger run in which it was found",
-                    )?;
-                }
+            CampaignEvent::Verified(Milestone::Trial) => self.progress.verification_advanced(),
+            CampaignEvent::Verified(_) if self.verifies.is_none() => {}
+            CampaignEvent::Verified(Milestone::Schedules(count)) => {
+                self.say(&format!("{count} other schedules pass"))?;
             }
-            CampaignEvent::VerificationAdvanced => self.progress.verification_advanced(),
+            CampaignEvent::Verified(Milestone::Originals) => {
+                self.say("the larger run in which it was found passes")?;
+            }
             CampaignEvent::Controlling { workload, seed } => {
                 let run = words::run(workload, *seed, self.progress.several().is_some());
                 self.progress.follow_up(format!("repeating {run} without faults, as a control"));

@@ -55,7 +55,6 @@ struct Stage {
     began: Duration,
     /// The executions before it.
     earlier: u64,
-    has_begun_original: bool,
 }
 
 impl Progress {
@@ -64,6 +63,7 @@ impl Progress {
         Progress {
             wanted: start.runs,
             parts,
+            trials: start.verifying_trials,
             stage: start.verifies.as_ref().map(|_| Stage::default()),
             ..Progress::default()
         }
@@ -82,6 +82,9 @@ impl Progress {
 
     pub(super) fn recalled(&mut self, run: &RunRecord) {
         self.before += 1;
+        if let Some(verification) = run.verification.as_ref().filter(|_| self.stage.is_some()) {
+            self.trials_done += verification.trials();
+        }
         self.ended(run);
     }
 
@@ -139,13 +142,7 @@ impl Progress {
 
     fn begin_stage(&mut self, began: Duration) {
         let (earlier, _) = self.executions();
-        self.stage = self.stage.map(|stage| Stage { began, earlier, ..stage });
-    }
-
-    pub(super) fn begins_original(&mut self) -> bool {
-        self.stage
-            .as_mut()
-            .is_some_and(|stage| !std::mem::replace(&mut stage.has_begun_original, true))
+        self.stage = self.stage.and(Some(Stage { began, earlier }));
     }
 
     /// The number of new runs, if they follow this one.
@@ -153,6 +150,7 @@ impl Progress {
         if self.stage.is_none() || self.done() != 1 || !run.verification.as_ref()?.is_promising() {
             return None;
         }
+        self.trials = self.trials_done;
         self.begin_stage(now);
         self.wanted.map(|runs| runs - 1).filter(|runs| *runs > 0)
     }

@@ -85,7 +85,7 @@ pub(super) fn summary(end: &CampaignEnd, detail: Detail, paint: Paint) -> String
     {
         refusals(&mut out, end, verbose);
     }
-    checked(&mut out, end, verbose);
+    checked(&mut out, end, verbose, has_passed);
     for (label, text) in [
         ("caused", search::caused(end)),
         ("sweep", search::sweep(end)),
@@ -342,10 +342,10 @@ fn refusals(out: &mut String, end: &CampaignEnd, verbose: bool) {
 }
 
 /// The kinds of the services, and how much each property checked. The many properties of a protocol need `verbose`.
-fn checked(out: &mut String, end: &CampaignEnd, verbose: bool) {
-    let all = checks::checks(end);
+/// A campaign that `has_passed` lists them first.
+fn checked(out: &mut String, end: &CampaignEnd, verbose: bool, has_passed: bool) {
+    let all = if has_passed { Default::default() } else { checks::checks(end) };
     let is_shown = (verbose || all.len() <= SHOWN)
-        && !passed::applies(end)
         && all.values().any(|it| it.amount > 0)
         && !end.start.workloads.iter().all(|workload| workload.test);
     let amounts = all.iter().filter(|_| is_shown).map(|(name, it)| {
@@ -427,6 +427,13 @@ fn sums(tally: &Tally, end: &CampaignEnd, paint: Paint) -> String {
     match (runs, *invalid + *unknown) {
         (_, 0) if end.interrupted && end.start.verifies.is_some() => {
             paint.doubtful(&format!("the verification was {time}"))
+        }
+        (1.., _) if let Some((_, verification)) = end.verified() => {
+            let executions = words::count(runs + verification.trials(), "execution");
+            match verification.is_fixed() {
+                true => paint.good(&format!("✓ {executions} passed {time}")),
+                false => format!("the verification ended after {executions}, {time}"),
+            }
         }
         (0, _) => paint.doubtful(&format!("no run has finished, {time}")),
         // A violation can be the reason why no cluster served. A guest that was stopped reports no time, and may have served.
