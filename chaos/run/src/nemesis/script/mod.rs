@@ -287,7 +287,7 @@ impl Script {
                 Some(start) => start,
                 None => {
                     let act = step.resolve(nemesis.records.values().next());
-                    self.enter(Rc::new(act), now, nemesis, &mut wishes)
+                    self.enter(&Rc::new(act), now, nemesis, &mut wishes)
                 }
             };
             let act = start.act.clone();
@@ -341,12 +341,12 @@ impl Script {
     /// Begins a step: resolves its nodes and does what it says.
     fn enter(
         &mut self,
-        shared: Rc<Act>,
+        shared: &Rc<Act>,
         now: Nanos,
         nemesis: &mut Nemesis,
         wishes: &mut Vec<Wish>,
     ) -> Start {
-        let act = &*shared;
+        let act = &**shared;
         for (node, observation, is_current) in std::mem::take(&mut self.after_deadline) {
             self.cluster.observed(node, &observation, is_current);
         }
@@ -359,7 +359,7 @@ impl Script {
         };
         let nodes: Vec<NodeId> = nodes.into_iter().collect();
         let start = Start {
-            act: Rc::clone(&shared),
+            act: Rc::clone(shared),
             time: now,
             committed: self.cluster.committed(),
             term: self.cluster.term(),
