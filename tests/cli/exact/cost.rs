@@ -42,7 +42,7 @@ fn an_operation_costs_the_tester_few_system_calls_and_page_faults() {
 
 #[test(slow, needs(Kernel, Program("redis-server")))]
 fn an_idle_minute_costs_the_tester_few_system_calls() {
-    for first in ["wait: 1s", "pause: { nodes: [n1] }"] {
+    for first in ["wait: 1s", "kill: { nodes: [n1] }"] {
         let keys =
             [1, 11].map(|minutes| format!("duration: 20m\nsteps: [{first}, wait: {minutes}m]"));
         let runs = runs("redis", keys.each_ref().map(String::as_str));

@@ -210,6 +210,10 @@ impl Cluster {
     pub(super) fn end_backoff(&mut self) {
         self.changed = self.now();
         if std::mem::take(&mut self.has_backed_off) {
+            // A record from before the change must not get a later time.
+            if self.context.assertions.needs_polling() {
+                self.context.read_assertions();
+            }
             self.context.events.cancel(|timer| matches!(timer, Timer::Tick));
             self.context.after(TICK, Timer::Tick);
         }
