@@ -11,6 +11,7 @@ use crate::record::{
 use crate::report::{checks, recoveries, search, words};
 use chaos::check::{Property, ViolationKind};
 use chaos::diagnostic::{Diagnostic, Severity};
+use chaos::experiment::verification::Verification;
 use chaos::facts::notes::ServiceKind;
 use chaos::text;
 use chaos::text::Paint;
@@ -403,6 +404,15 @@ pub(super) fn shown(path: &Path) -> String {
     text::one_line(&quoted(&path.to_string_lossy())).into_owned()
 }
 
+/// The last line of a verification, which counts as its progress does.
+fn executions(runs: u64, verification: &Verification, time: &str, paint: Paint) -> String {
+    let executions = words::count(runs + verification.trials(), "execution");
+    match verification.is_fixed() {
+        true => paint.good(&format!("✓ {executions} passed {time}")),
+        false => format!("the verification ended after {executions}, {time}"),
+    }
+}
+
 /// The last line: how many runs are valid, and whether that means anything.
 fn sums(tally: &Tally, end: &CampaignEnd, paint: Paint) -> String {
     let Tally { valid, invalid, unknown, faults, operations, .. } = tally;
@@ -429,11 +439,7 @@ fn sums(tally: &Tally, end: &CampaignEnd, paint: Paint) -> String {
             paint.doubtful(&format!("the verification was {time}"))
         }
         (1.., _) if let Some((_, verification)) = end.verified() => {
-            let executions = words::count(runs + verification.trials(), "execution");
-            match verification.is_fixed() {
-                true => paint.good(&format!("✓ {executions} passed {time}")),
-                false => format!("the verification ended after {executions}, {time}"),
-            }
+            executions(runs, verification, &time, paint)
         }
         (0, _) => paint.doubtful(&format!("no run has finished, {time}")),
         // A violation can be the reason why no cluster served. A guest that was stopped reports no time, and may have served.
