@@ -50,7 +50,7 @@ const OTHER_FAILURE: &str = "another failure occurred, so fix or accept that fir
 /// What a verification reports while it runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Milestone {
-    /// One of its [trials](Claim::trials) was judged.
+    /// One more of its [trials](Verification::trials) counts.
     Trial,
     /// So many neighbours have passed.
     Schedules(u64),
@@ -154,7 +154,7 @@ pub struct Verification {
 }
 
 impl Verification {
-    /// Its trials that are over, apart from controls and from original plans without a verdict.
+    /// Its trials that count. Controls do not, and neither do original plans without a verdict.
     pub fn trials(&self) -> u64 {
         self.now.of + self.inconclusive + self.original.of
     }
@@ -338,7 +338,6 @@ impl Verifier<'_> {
     /// Whether a trial shows the failure. None if it could not have.
     fn judge(&mut self, trial: Case) -> Option<bool> {
         let Claim { signature, witnesses, .. } = self.claim;
-        self.lab.report(Milestone::Trial);
         let result = TrialResult::of(&trial, signature, witnesses, &self.lab.context.accepted);
         match result {
             TrialResult::SameFailure | TrialResult::Sibling | TrialResult::OtherFailure => {
@@ -371,6 +370,7 @@ impl Verifier<'_> {
             && self.result.missing.is_none()
             && let Some((_, trial)) = trials.next().await
         {
+            let counted = self.result.trials();
             let is_broken = trial.is_new(&self.lab.context.accepted);
             match self.judge(trial) {
                 Some(has_failed) => self.result.now.count(has_failed),
@@ -378,6 +378,9 @@ impl Verifier<'_> {
                     self.result.missing = Some("another failure hides it".to_owned());
                 }
                 None => self.result.inconclusive += 1,
+            }
+            if self.result.trials() > counted {
+                self.lab.report(Milestone::Trial);
             }
             if self.result.inconclusive == MAX_INCONCLUSIVE {
                 self.result.missing =
@@ -438,6 +441,7 @@ impl Verifier<'_> {
             }
             if let Some(has_failed) = self.judge(trial) {
                 rate.count(has_failed);
+                self.lab.report(Milestone::Trial);
             }
         }
         if rate.of == 0 && self.is_open() && !self.lab.is_unfinished() {

@@ -405,9 +405,10 @@ pub(super) fn shown(path: &Path) -> String {
 }
 
 /// The last line of a verification, which counts as its progress does.
-fn executions(runs: u64, verification: &Verification, time: &str, paint: Paint) -> String {
-    let executions = words::count(runs + verification.trials(), "execution");
-    match verification.is_fixed() {
+fn executions(runs: u64, end: &CampaignEnd, time: &str, paint: Paint) -> String {
+    let verification = end.verified().map(|(_, verification)| verification);
+    let executions = words::count(runs + verification.map_or(0, Verification::trials), "execution");
+    match verification.is_some_and(Verification::is_fixed) {
         true => paint.good(&format!("✓ {executions} passed {time}")),
         false => format!("the verification ended after {executions}, {time}"),
     }
@@ -438,9 +439,7 @@ fn sums(tally: &Tally, end: &CampaignEnd, paint: Paint) -> String {
         (_, 0) if end.interrupted && end.start.verifies.is_some() => {
             paint.doubtful(&format!("the verification was {time}"))
         }
-        (1.., _) if let Some((_, verification)) = end.verified() => {
-            executions(runs, verification, &time, paint)
-        }
+        (1.., _) if end.start.verifies.is_some() => executions(runs, end, &time, paint),
         (0, _) => paint.doubtful(&format!("no run has finished, {time}")),
         // A violation can be the reason why no cluster served. A guest that was stopped reports no time, and may have served.
         _ if *operations == OperationCounts::default()
