@@ -43,6 +43,20 @@ fn sdk(command: &str, file: &str, missed: &[&str]) {
     assert!(first.starts_with("random ") && first == random(1) && first != random(2), "{first}");
 }
 
+#[test(slow, needs(Kernel))]
+fn an_assertion_from_a_long_wait_precedes_the_next_fault() {
+    let home = Home::with(
+        "target: { run: exec sh node.sh, ready: ^up, leader: ^leads }\nnodes: 1\nchecks: [assertions]\n\
+         steps: [wait: 100s, kill: { nodes: [n1] }, wait: 1s]",
+    );
+    let once =
+        "test -e $CHAOS_DATA/failed || { touch $CHAOS_DATA/failed; sleep 99.9; always false; }";
+    home.write("node.sh", &format!("{ALWAYS}\necho up; echo leads; {once}; exec sleep 9999"));
+    let ended = home.uncached("run w.yaml --exact -n 1 --seed 1 --no-shrink", &[]).code(1);
+    assert!(ended.words().contains("`kept` does not hold"), "{ended}");
+    assert!(!ended.words().contains("was killed"), "{ended}");
+}
+
 #[test(slow, needs(Namespaces, Kernel))]
 fn the_rust_sdk_reports_its_assertions() {
     let example = program().with_file_name("examples/sdk_assertions");

@@ -132,3 +132,17 @@ faults: []"
         assert_eq!(ended.words().contains("election-safety (2 elections)"), term != "7", "{ended}");
     }
 }
+
+#[test(slow, needs(Kernel))]
+fn a_leader_that_has_become_sleep_may_have_exited() {
+    let home = Home::with(
+        "target: { run: exec sh node.sh, ready: ^up, leader: '^leads (\\d+)', steps_down: ^down }\n\
+         nodes: 2\nchecks: [one-leader]\nsteps: [wait: 3s]",
+    );
+    for (seconds, code) in [(1, 2), (999, 1)] {
+        let first = format!("sh -c 'echo leads 1; exec sleep {seconds}'");
+        let node = format!("if [ $CHAOS_ID = n1 ]; then {first}; else sleep 1.1; echo leads 2; fi");
+        home.write("node.sh", &format!("echo up; {node}; exec sleep 9999"));
+        home.uncached("run w.yaml --exact -n 1 --seed 1 --no-shrink", &[]).code(code);
+    }
+}

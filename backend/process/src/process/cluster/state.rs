@@ -142,8 +142,11 @@ impl Cluster {
         }
     }
 
-    /// Handles all that nodes have printed by now. It precedes each decision that depends on their reports.
+    /// Handles all that nodes have printed or asserted by now. It precedes each decision that depends on their reports.
     pub(super) fn catch_up(&mut self) -> Result<(), String> {
+        if self.context.assertions.needs_polling() {
+            self.context.read_assertions();
+        }
         self.context.events.drain().into_iter().try_for_each(|event| self.handle(event))
     }
 
@@ -210,10 +213,6 @@ impl Cluster {
     pub(super) fn end_backoff(&mut self) {
         self.changed = self.now();
         if std::mem::take(&mut self.has_backed_off) {
-            // A record from before the change must not get a later time.
-            if self.context.assertions.needs_polling() {
-                self.context.read_assertions();
-            }
             self.context.events.cancel(|timer| matches!(timer, Timer::Tick));
             self.context.after(TICK, Timer::Tick);
         }

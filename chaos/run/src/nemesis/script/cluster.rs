@@ -2,6 +2,7 @@
 
 use chaos_node::{NodeId, Observation, Role};
 use chaos_plan::faults::{Link, Order};
+use chaos_plan::plan::script::Act;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A node as far as its observations show it.
@@ -30,6 +31,7 @@ pub(super) struct Cluster {
     elected: Option<NodeId>,
     committed: u64,
     term: u64,
+    has_reported_log: bool,
     /// How often a node has become leader.
     pub(super) elections: u64,
 }
@@ -44,6 +46,7 @@ impl Cluster {
             elected: None,
             committed: 0,
             term: 0,
+            has_reported_log: false,
             elections: 0,
         }
     }
@@ -52,6 +55,8 @@ impl Cluster {
         let Some(seen) = self.seen.get_mut(&node) else { return };
         self.committed = self.committed.max(committed(observation));
         self.term = self.term.max(term(observation));
+        self.has_reported_log |= self.committed > 0
+            || matches!(observation, Observation::Restored { .. } | Observation::Appended { .. });
         if let Observation::Role { role: Role::Leader, term } = observation {
             self.elections += u64::from(seen.role != Some(Role::Leader) || *term > seen.term);
         }
@@ -83,6 +88,24 @@ impl Cluster {
             | Observation::Stored { .. }
             | Observation::Sent { .. }
             | Observation::Delivered { .. } => {}
+        }
+    }
+
+    /// Why this step could not have failed, if no node has ever reported what it checks.
+    pub(super) fn missing_evidence(&self, act: &Act) -> Option<&'static str> {
+        match act {
+            Act::NoCommit { .. } | Act::Agree { .. } | Act::Log { .. }
+                if !self.has_reported_log =>
+            {
+                Some("`no-commit`, `agree` and `log` need nodes that report their logs")
+            }
+            Act::SameTerm { .. } if self.term == 0 => {
+                Some("`same-term` needs the terms of leaders, and no node has reported one")
+            }
+            Act::NoLeader { .. } | Act::StepsDown { .. } if self.elections == 0 => Some(
+                "`no-leader` and `steps-down` need reports of leaders, and no node has sent one",
+            ),
+            _ => None,
         }
     }
 

@@ -270,7 +270,11 @@ impl Script {
         let mut wishes = Vec::new();
         while self.end.is_none() {
             let Some(step) = self.steps.get(self.place) else {
-                self.end = Some(ScriptEnd::Passed);
+                let missing =
+                    self.steps.iter().find_map(|step| self.cluster.missing_evidence(&step.act));
+                self.end = Some(
+                    missing.map_or(ScriptEnd::Passed, |why| ScriptEnd::Unseen(why.to_owned())),
+                );
                 break;
             };
             if self.awaits_orders

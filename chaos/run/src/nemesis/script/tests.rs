@@ -56,6 +56,34 @@ fn failure(script: &Played) -> (usize, u64, &str, &str) {
 }
 
 #[test]
+fn a_step_does_not_pass_if_no_node_ever_reports_what_it_checks() {
+    type Report = fn(&mut Played);
+    let log: Report = |script| applied(script, 1, 1);
+    let termless: Report = |script| role(script, 1, Role::Leader, 0);
+    let term: Report = |script| role(script, 1, Role::Follower, 1);
+    for (step, useless, evidence) in [
+        ("no-commit: 10ms", termless, log),
+        ("agree: 10ms", termless, log),
+        ("log: { most: 5 }", termless, log),
+        ("same-term: 10ms", termless, term),
+        ("no-leader: 10ms", term, termless),
+    ] {
+        for (report, passes) in [(useless, false), (evidence, true)] {
+            let mut script = script(&format!("  - {step}\n  - wait: 1s\n"));
+            script.act(MS(0), None);
+            script.act(MS(10), None);
+            report(&mut script);
+            script.act(MS(2000), None);
+            match script.0.end() {
+                Some(ScriptEnd::Passed) => assert!(passes, "{step}"),
+                Some(ScriptEnd::Unseen(_)) => assert!(!passes, "{step}"),
+                end => panic!("{step}: {end:?}"),
+            }
+        }
+    }
+}
+
+#[test]
 fn a_leader_gets_a_name_and_is_cut_off() {
     let mut script = script(
         "  - await-leader: { within: 1s, as: first }\n  - cut: { nodes: [first] }\n  - await-leader: { within: 1s, not: [first] }\n",

@@ -12,6 +12,8 @@ pub(super) struct Claimants(Vec<Claimant>);
 struct Claimant {
     pid: i32,
     may_print: bool,
+    /// Whether the kernel says that it has written something. Then even `sleep` may have printed the line before its `exec`.
+    has_written: bool,
 }
 
 impl Claimants {
@@ -19,9 +21,13 @@ impl Claimants {
     pub(super) fn of(node: &Node) -> Claimants {
         let (all, own) = (node.processes.iter().flat_map(NodeProcess::processes), node.leaders());
         // A fork may be about to execute `sleep`, so it counts only from the next check on.
-        let claimant =
-            |pid| Claimant { pid, may_print: program(pid).is_some_and(|name| name != "sleep") };
-        Claimants(all.filter(|pid| !own.contains(pid) && has_written(*pid)).map(claimant).collect())
+        let claimant = |pid| {
+            let written = has_written(pid);
+            let has_written = written == Some(true);
+            let may_print = program(pid).is_some_and(|name| has_written || name != "sleep");
+            (written != Some(false)).then_some(Claimant { pid, may_print, has_written })
+        };
+        Claimants(all.filter(|pid| !own.contains(pid)).filter_map(claimant).collect())
     }
 
     /// Whether one has exited since the last call.
@@ -34,14 +40,14 @@ impl Claimants {
                 return false;
             }
             claimant.may_print = true;
-            name.as_deref() != Some("sleep")
+            claimant.has_written || name.as_deref() != Some("sleep")
         });
         has_lost
     }
 }
 
-/// True if the kernel does not say.
-fn has_written(pid: i32) -> bool {
-    let counters = std::fs::read_to_string(format!("/proc/{pid}/io")).unwrap_or_default();
-    !counters.lines().any(|line| line == "wchar: 0")
+/// None if the kernel does not say.
+fn has_written(pid: i32) -> Option<bool> {
+    let counters = std::fs::read_to_string(format!("/proc/{pid}/io")).ok()?;
+    Some(!counters.lines().any(|line| line == "wchar: 0"))
 }
