@@ -3,8 +3,7 @@
 use crate::cli_support::Home;
 use serde_json::Value;
 
-const REDIS: &str =
-    "nodes: 1\nkeys: 2\nswarm: false\ntarget:\n  run: redis-server --protected-mode no --hz 1\n";
+const REDIS: &str = "nodes: 1\nkeys: 2\nswarm: false\ntarget:\n  run: redis-server --protected-mode no --hz 1 --dir $CHAOS_DATA --appendonly yes\n";
 
 /// The records of two runs that differ only in these keys.
 fn runs(client: &str, keys: [&str; 2]) -> [Value; 2] {

@@ -270,11 +270,7 @@ impl Script {
         let mut wishes = Vec::new();
         while self.end.is_none() {
             let Some(step) = self.steps.get(self.place) else {
-                let missing =
-                    self.steps.iter().find_map(|step| self.cluster.missing_evidence(&step.act));
-                self.end = Some(
-                    missing.map_or(ScriptEnd::Passed, |why| ScriptEnd::Unseen(why.to_owned())),
-                );
+                self.end = Some(self.conclude());
                 break;
             };
             if self.awaits_orders
@@ -318,6 +314,22 @@ impl Script {
         wishes
     }
 
+    /// The result after the last step has passed.
+    fn conclude(&mut self) -> ScriptEnd {
+        self.observe_deferred();
+        match self.steps.iter().find_map(|step| self.cluster.missing_evidence(&step.act)) {
+            Some(why) => ScriptEnd::Unseen(why.to_owned()),
+            None => ScriptEnd::Passed,
+        }
+    }
+
+    /// Applies the events that came after the deadline of the last step.
+    fn observe_deferred(&mut self) {
+        for (node, observation, is_current) in std::mem::take(&mut self.after_deadline) {
+            self.cluster.observed(node, &observation, is_current);
+        }
+    }
+
     /// Checks who listens, if the step awaits that. Returns when to do so again.
     fn poll(
         &self,
@@ -351,9 +363,7 @@ impl Script {
         wishes: &mut Vec<Wish>,
     ) -> Start {
         let act = &**shared;
-        for (node, observation, is_current) in std::mem::take(&mut self.after_deadline) {
-            self.cluster.observed(node, &observation, is_current);
-        }
+        self.observe_deferred();
         let nodes = match act.selection() {
             Some(selection) => {
                 let selected = self.select(selection);
