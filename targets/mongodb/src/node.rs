@@ -132,18 +132,23 @@ impl Member {
         }
     }
 
+    /// The first term in which this node has not voted. The winner of its last vote may have died before anyone heard of it.
+    fn next_term(&self) -> u64 {
+        self.term.max(self.voted.term).saturating_add(1)
+    }
+
     /// Asks for votes. A dry run comes first, and a candidate that would lose stops there.
     fn stand(&mut self, ctx: &mut Context<'_>, dry_run: bool) {
         if !dry_run {
-            if self.answer(ctx.now(), self.id, self.term + 1) != Answer::Yes {
+            if self.answer(ctx.now(), self.id, self.next_term()) != Answer::Yes {
                 self.state = State::Secondary;
                 return;
             }
-            self.term += 1;
+            self.term = self.next_term();
             self.vote(ctx, self.term);
         }
         self.state = State::Candidate { dry_run, votes: BTreeSet::from([self.id]) };
-        let term = if dry_run { self.term + 1 } else { self.term };
+        let term = if dry_run { self.next_term() } else { self.term };
         let message = Message { term, body: Body::RequestVote { dry_run } };
         ctx.peers().for_each(|peer| ctx.send(peer, &message));
         self.count(ctx);
@@ -196,8 +201,8 @@ impl Member {
         of: u64,
         (dry, answer): (bool, Answer),
     ) {
+        let asked = if dry { self.next_term() } else { self.term };
         let State::Candidate { dry_run, votes } = &mut self.state else { return };
-        let asked = if *dry_run { self.term + 1 } else { self.term };
         if *dry_run != dry || asked != of {
             return;
         }
