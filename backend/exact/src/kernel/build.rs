@@ -20,11 +20,15 @@ const OBJECTS: usize = 850;
 const COMPILER_FLAGS: &str =
     "-ftrack-macro-expansion=0 -Wno-attribute-alias -Wno-tautological-compare";
 
+/// It calls GCC with precompiled headers.
+const COMPILER: &str = "scripts/chaos-cc.sh";
+
 const HOOKS: &str = include_str!("../../kernel/hooks.diff");
 const CONFIG: &str = include_str!("../../kernel/config");
 
 /// Our files, and their places in the tree of Linux.
-const FILES: [(&str, &str); 33] = [
+const FILES: [(&str, &str); 34] = [
+    (COMPILER, include_str!("../../kernel/cc.sh")),
     ("arch/um/include/shared/chaos.h", include_str!("../../kernel/chaos.h")),
     ("arch/um/include/shared/chaos_clock.h", include_str!("../../kernel/clock.h")),
     ("arch/um/include/shared/chaos_disk.h", include_str!("../../kernel/disk.h")),
@@ -187,7 +191,7 @@ fn make(
     let make = || {
         let mut make = Command::new("make");
         make.arg("ARCH=um").arg(format!("LOCALVERSION=-chaos{VERSION}")).current_dir(tree);
-        make.env("KCFLAGS", COMPILER_FLAGS);
+        make.arg(format!("CC=bash {COMPILER}")).env("KCFLAGS", COMPILER_FLAGS);
         // The same source and compiler give the same kernel.
         make.env("KBUILD_BUILD_TIMESTAMP", "2026-01-01").env("KBUILD_BUILD_USER", "chaos");
         make.env("KBUILD_BUILD_VERSION", "1");
