@@ -14,6 +14,7 @@ use chaos_backend_sys::random::reseed;
 use chaos_node::Nanos;
 use chaos_plan::facts::Recorded;
 use chaos_plan::plan::ClusterSpec;
+use chaos_plan::plan::script::ScriptStep;
 use chaos_plan::targets::Targets;
 use chaos_run::driver::RunStatus;
 use nix::sys::sysinfo::sysinfo;
@@ -106,6 +107,10 @@ impl Host for Checkpoints<'_> {
             follow(self.chance.reseeded(seed))?;
         }
         Ok((change, next.0))
+    }
+
+    fn steps(&mut self) -> io::Result<Vec<ScriptStep>> {
+        self.channel.exchange(&Report::NeedsSteps)
     }
 
     fn show(&mut self, status: RunStatus) {

@@ -10,6 +10,7 @@ use super::limits::{self, Activity, CPU_SECONDS, Overrun};
 use super::memory::Memory;
 use super::path::{FAST_PATH, Obstacle};
 use super::protocol::{Order, STATUS};
+use super::schedule::Position;
 use super::settings::Settings;
 use super::{events, python};
 use chaos_backend_process::process::children;
@@ -141,6 +142,8 @@ pub(super) struct Machine {
     texts: SharedTexts,
     covering: Option<Covering>,
     pub(super) status: RunStatus,
+    /// How much of its plan it has read.
+    pub(super) position: Position,
     /// None on the fast path.
     pub(super) obstacle: Option<Obstacle>,
     /// When its processes began to exist.
@@ -212,7 +215,7 @@ impl Machine {
         fork.capture = self.capture.clone();
         fork.boot_loops.clone_from(&self.boot_loops);
         fork.covering.clone_from(&self.covering);
-        (fork.status, fork.obstacle) = (self.status, self.obstacle);
+        (fork.status, fork.position, fork.obstacle) = (self.status, self.position, self.obstacle);
         (fork.work, fork.boot_work) = (self.work, self.boot_work);
         fork.history.clone_from(&self.history);
         let mut only = CpuSet::new();
@@ -240,6 +243,7 @@ impl Machine {
                 texts: SharedTexts::default(),
                 covering: None,
                 status: RunStatus::Booting,
+                position: Position::default(),
                 obstacle: Obstacle::known(),
                 began: Instant::now(),
                 work: Work::default(),

@@ -51,7 +51,7 @@ struct Snapshot {
     machine: Option<Arc<Machine>>,
 }
 
-/// The way of one run through its checkpoints.
+/// The way of one run through the points where others may branch.
 pub(super) struct Trail<'a> {
     cache: &'a Prefixes,
     /// Those that it has in common with a recent run.
@@ -72,8 +72,8 @@ impl Prefixes {
         &own[..shared]
     }
 
-    /// A fork of the snapshot at the last of these prefixes that has one, and the index of that prefix.
-    pub(super) fn resume(&self, own: &[Prefix], cpu: &mut Cpu) -> Option<(Machine, usize)> {
+    /// A fork of the snapshot at the last of these prefixes that has one.
+    pub(super) fn resume(&self, own: &[Prefix], cpu: &mut Cpu) -> Option<Machine> {
         let mut snapshots = lock(&self.snapshots);
         let (index, place, machine) =
             own.iter().enumerate().rev().find_map(|(index, prefix)| {
@@ -86,7 +86,7 @@ impl Prefixes {
         if fork.is_none() {
             lock(&self.snapshots).retain(|it| it.prefix != own[index]);
         }
-        Some((fork?, index))
+        fork
     }
 
     pub(super) fn trail<'a>(&'a self, shared: &'a [Prefix]) -> Trail<'a> {

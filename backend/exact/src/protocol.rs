@@ -8,7 +8,8 @@
 //!    () ─→ the Recording of its own switch, with the secrets to hide in packets
 //! ```
 //!
-//! Lines with parts of a long history may precede any report.
+//! Between checkpoints the guest may report `NeedsSteps`, and gets the next steps of its script. Lines with parts of a long
+//! history may precede any report.
 //!
 //! At the time of a pause the guest reports `Paused` instead. It then gets a `Question`, and reports a `Screen`, and
 //! another for each input of `Keys`.
@@ -128,6 +129,7 @@ impl TryFrom<String> for Time {
 pub(super) enum Report {
     Booted(Booted),
     Checkpoint,
+    NeedsSteps,
     Paused,
     Executed(Box<Recorded>),
     Screen(Screen),

@@ -2,13 +2,16 @@
 //!
 //! It reads a part of its plan at each checkpoint. Their times are the same for all plans, so plans that differ only
 //! late give the same inputs until then. Other noise is an input of its own, at its exact time: all that the guest
-//! knows of it before is when to read next.
+//! knows of it before is when to read next. Generated steps follow when the guest asks for them.
 
-use super::protocol::{Input, Time};
+use super::prefixes::Prefix;
+use super::protocol::{Input, Report, Time};
 use chaos_backend_process::process::cluster::Change;
 use chaos_node::Nanos;
 use chaos_plan::plan::{Parts, Plan};
 use chaos_run::driver::Keep;
+use serde::Serialize;
+use serde_json::value::{RawValue, to_raw_value};
 use std::collections::VecDeque;
 
 /// The time between checkpoints. Each costs the guest five system calls.
@@ -17,37 +20,132 @@ const STEP: Nanos = Nanos::from_millis(100);
 /// Later steps are this fraction of the time so far, so that a run of a day has fewer than 700 checkpoints.
 const FRACTION: u64 = 64;
 
-/// The inputs of a run, without end.
+/// How many inputs of each kind a guest has read.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Position {
+    checkpoints: usize,
+    steps: usize,
+}
+
+/// The inputs of a run as JSON, for a guest at any position.
 pub(super) struct Schedule {
+    /// With their times. It grows on demand, because checkpoints have no end.
+    checkpoints: Vec<(Nanos, Box<RawValue>)>,
+    later: Checkpoints,
+    /// The last group is empty.
+    steps: Vec<Box<RawValue>>,
+    /// Whether similar runs differ in their steps, rather than at a checkpoint.
+    branches_at_steps: bool,
+}
+
+impl Schedule {
+    /// Also returns the head of the plan. The run stops at `end`.
+    pub(super) fn of(plan: &Plan, end: Option<Nanos>) -> (Plan, Schedule) {
+        let (head, mut parts) = plan.split();
+        let steps =
+            std::mem::take(&mut parts.steps).iter().chain([&Vec::new()]).map(json).collect();
+        let later = Checkpoints::new(plan, parts, end);
+        let branches_at_steps = later.is_exhausted() && plan.has_generated_steps();
+        let mut schedule = Schedule { checkpoints: Vec::new(), later, steps, branches_at_steps };
+        while !schedule.later.is_exhausted() {
+            schedule.extend();
+        }
+        (head, schedule)
+    }
+
+    /// For each point where runs may branch, all that the guest has read by then. It includes all steps if runs branch at
+    /// checkpoints, because the times of steps are unknown.
+    pub(super) fn prefixes(&self, mut prefix: Prefix) -> Vec<Prefix> {
+        let mut read = |input: &RawValue| {
+            let next = prefix.then(input.get().as_bytes());
+            std::mem::replace(&mut prefix, next)
+        };
+        let of_steps = self.steps.iter().map(|input| read(input)).collect();
+        match self.branches_at_steps {
+            true => of_steps,
+            false => self.checkpoints.iter().map(|(_, input)| read(input)).collect(),
+        }
+    }
+
+    /// The report of a guest that waits at one of the [prefixes](Schedule::prefixes).
+    pub(super) fn report_at_branch(&self) -> Report {
+        if self.branches_at_steps { Report::NeedsSteps } else { Report::Checkpoint }
+    }
+
+    /// The index of the prefix at which a guest with this report waits.
+    pub(super) fn branch(&self, report: &Report, position: Position) -> Option<usize> {
+        match (report, self.branches_at_steps) {
+            (Report::NeedsSteps, true) => Some(position.steps),
+            (Report::Checkpoint, false) => Some(position.checkpoints),
+            _ => None,
+        }
+    }
+
+    /// The plan's time of the next checkpoint.
+    pub(super) fn time(&mut self, position: Position) -> Nanos {
+        self.checkpoint(position.checkpoints).0
+    }
+
+    /// The input that this report asks for, if it is a part of the plan.
+    pub(super) fn input(&mut self, report: &Report, position: &mut Position) -> Option<&RawValue> {
+        match report {
+            Report::Checkpoint => {
+                position.checkpoints += 1;
+                Some(&self.checkpoint(position.checkpoints - 1).1)
+            }
+            Report::NeedsSteps => {
+                position.steps += 1;
+                Some(self.steps.get(position.steps - 1)?)
+            }
+            _ => None,
+        }
+    }
+
+    fn checkpoint(&mut self, index: usize) -> &(Nanos, Box<RawValue>) {
+        while self.checkpoints.len() <= index {
+            self.extend();
+        }
+        &self.checkpoints[index]
+    }
+
+    fn extend(&mut self) {
+        self.checkpoints.push((self.later.time(), json(&self.later.next())));
+    }
+}
+
+fn json(input: &impl Serialize) -> Box<RawValue> {
+    to_raw_value(input).expect("all parts of a plan are JSON")
+}
+
+/// The inputs that have a time, without end.
+struct Checkpoints {
     parts: Parts,
     /// The time of the next part.
     checkpoint: Nanos,
     changes: VecDeque<(Nanos, Change)>,
 }
 
-impl Schedule {
-    /// Also returns the head of the plan. The run stops at `end`.
-    pub(super) fn of(plan: &Plan, end: Option<Nanos>) -> (Plan, Schedule) {
-        let (head, parts) = plan.split();
+impl Checkpoints {
+    fn new(plan: &Plan, parts: Parts, end: Option<Nanos>) -> Checkpoints {
         let noise = plan.noise.iter().filter(|it| end.is_none_or(|end| it.at <= end));
         let mut changes: VecDeque<_> = noise
             .map(|it| (it.at, Change::Branch { seed: it.seed, keep: it.keep.unwrap_or(Keep::All) }))
             .collect();
         changes.extend(end.map(|end| (end, Change::End)));
-        (head, Schedule { parts, checkpoint: Nanos::ZERO, changes })
+        Checkpoints { parts, checkpoint: Nanos::ZERO, changes }
     }
 
     /// Whether only empty parts follow.
-    pub(super) fn is_exhausted(&self) -> bool {
+    fn is_exhausted(&self) -> bool {
         self.parts.is_empty() && self.changes.is_empty()
     }
 
     /// The plan's time of the next input.
-    pub(super) fn time(&self) -> Nanos {
+    fn time(&self) -> Nanos {
         self.changes.front().map_or(self.checkpoint, |(at, _)| self.checkpoint.min(*at))
     }
 
-    pub(super) fn next(&mut self) -> Input {
+    fn next(&mut self) -> Input {
         let change = match self.changes.pop_front_if(|(at, _)| *at < self.checkpoint) {
             Some((_, change)) => change,
             None => {
@@ -61,16 +159,14 @@ impl Schedule {
 
 #[cfg(test)]
 mod tests {
-    use super::{Nanos, Plan, Schedule};
+    use super::{Nanos, Plan, Prefix, Schedule};
     use chaos_plan::plan::Noise;
+    use chaos_plan::plan::script::{Act, ScriptStep};
     use chaos_plan::testing::plan;
 
     fn inputs(plan: &Plan) -> Vec<(Nanos, String)> {
-        let (mut schedule, mut inputs) = (Schedule::of(plan, None).1, Vec::new());
-        while !schedule.is_exhausted() {
-            inputs.push((schedule.time(), serde_json::to_string(&schedule.next()).unwrap()));
-        }
-        inputs
+        let inputs = Schedule::of(plan, None).1.checkpoints.into_iter();
+        inputs.map(|(time, input)| (time, input.get().to_owned())).collect()
     }
 
     #[test]
@@ -85,6 +181,20 @@ mod tests {
             assert!(noisy[place + 1].0 == at && noisy[place + 1].1.contains("\"seed\":7"));
             assert_eq!(noisy[place + 2..], plain[place + 1..]);
         }
+    }
+
+    #[test]
+    fn scripts_share_their_first_steps_unless_they_differ_at_a_time() {
+        let prefixes = |waits: [u64; 4], end| {
+            let wait = |time| ScriptStep::new(0, Act::Wait { time: Nanos::from_secs(time) });
+            let plan = Plan { script: waits.map(wait).into(), ..plan() };
+            Schedule::of(&plan, end).1.prefixes(Prefix::default())
+        };
+        let shared = |end| {
+            let pairs = prefixes([1, 2, 3, 4], end).into_iter().zip(prefixes([1, 2, 5, 4], end));
+            pairs.filter(|(one, other)| one == other).count()
+        };
+        assert_eq!([None, Some(Nanos::from_secs(9))].map(shared), [2, 0]);
     }
 
     #[test]

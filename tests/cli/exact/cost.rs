@@ -14,7 +14,8 @@ fn runs(client: &str, keys: [&str; 2]) -> [Value; 2] {
     })
 }
 
-fn growth(runs: &[Value; 2], pointer: &str) -> u64 {
+fn growth(runs: &[Value; 2], field: &str) -> u64 {
+    let pointer = &format!("/{}", field.replace('.', "/"));
     let [short, long] = runs.each_ref().map(|run| run.pointer(pointer).unwrap().as_u64().unwrap());
     long.saturating_sub(short)
 }
@@ -28,10 +29,10 @@ fn an_operation_costs_the_tester_few_system_calls_and_page_faults() {
             client,
             ["faults: []\nrate: 50/s\nduration: 200ms", "faults: []\nrate: 50/s\nduration: 1s"],
         );
-        let operations = growth(&runs, "/operations/ok");
-        assert!(operations >= 20 && growth(&runs, "/work/nodes/system_calls") > operations);
+        let operations = growth(&runs, "operations.ok");
+        assert!(operations >= 20 && growth(&runs, "work.nodes.system_calls") > operations);
         let [calls, faults] = ["system_calls", "page_faults"]
-            .map(|count| growth(&runs, &format!("/work/tester/{count}")) / operations);
+            .map(|count| growth(&runs, &format!("work.tester.{count}")) / operations);
         assert!(
             (2..=max_calls).contains(&calls) && faults <= max_faults,
             "{client}: {calls}, {faults}"
@@ -45,8 +46,8 @@ fn an_idle_minute_costs_the_tester_few_system_calls() {
         let keys =
             [1, 11].map(|minutes| format!("duration: 20m\nsteps: [{first}, wait: {minutes}m]"));
         let runs = runs("redis", keys.each_ref().map(String::as_str));
-        assert!(growth(&runs, "/cluster_time") > 590_000_000_000);
-        let calls = growth(&runs, "/work/tester/system_calls") / 10;
+        assert!(growth(&runs, "cluster_time") > 590_000_000_000);
+        let calls = growth(&runs, "work.tester.system_calls") / 10;
         assert!((1..=300).contains(&calls), "{first}: {calls}");
     }
 }

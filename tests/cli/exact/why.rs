@@ -181,3 +181,23 @@ fn late_noise_keeps_the_past_and_a_resumed_run_has_the_same_bytes() {
     home.write("noisy.json", &plan.to_string());
     assert!(home.chaos(&["replay", "noisy.json", "--exact"]).code(64).err.contains("noise[1]"));
 }
+
+#[test(slow, needs(Kernel, Python))]
+fn a_generated_script_resumes_at_a_step_and_has_the_same_bytes() {
+    let home = home("never");
+    let mut plan = json(&run(&home, "plain", 0), "plan.json");
+    let wait = |time: u64| json!({ "line": 0, "act": { "wait": { "time": time * 1_000_000 } } });
+    (plan["script"], plan["duration"]) = (json!([600, 300, 200].map(wait)), json!(2_000_000_000));
+    home.write("steps.json", &plan.to_string());
+    let mut replay =
+        home.command(&["replay", "steps.json", "--exact", "-n", "3", "-j", "1", "--out", "steps"]);
+    replay.env("CHAOS_SNAPSHOT_MB", "4000").env("CHAOS_LOG", "chaos_backend_exact=debug");
+    let ended = Ended::from(replay.output().unwrap()).code(0);
+    let mut starts = ended.err.lines().filter(|line| line.contains(" of its plan"));
+    assert!(!starts.next_back().unwrap().contains("starts at 0s"), "{ended}");
+    let runs = ["1", "1-2", "1-3"].map(|name| home.campaign("steps").join("runs").join(name));
+    for run in &runs {
+        assert_eq!(json(run, "verdict.json")["exact"]["repeat"], "alike");
+        assert_eq!(lines(run, "history.jsonl"), lines(&runs[0], "history.jsonl"));
+    }
+}

@@ -1,6 +1,7 @@
 //! Pauses a run, and executes a command of the user in its guest.
 
 use super::boot::{BootUse, Started};
+use super::run::answer;
 use super::{Exact, out_of_turn};
 use crate::loops;
 use crate::machine::Stop;
@@ -48,7 +49,9 @@ impl Exact {
                         machine.set(&Settings::of(plan, &loops))?;
                         machine.exchange(&Run::new(head.clone(), plan, pause), watch)?
                     }
-                    Report::Checkpoint => machine.exchange(&schedule.next(), watch)?,
+                    Report::Checkpoint | Report::NeedsSteps => {
+                        answer(&mut machine, &report, &mut schedule, watch)?
+                    }
                     Report::Paused => {
                         // Nothing is injected into the user's commands.
                         machine.set(&Settings::unvaried(&loops, Detection::Off))?;

@@ -16,7 +16,6 @@ use chaos_plan::facts::machine_log::MachineLog;
 use chaos_plan::plan::{self, Boot, BusyLoop, ClusterSpec, Plan};
 use chaos_run::driver::RunStatus;
 use chaos_run::world::OpenedFiles;
-use serde_json::value::to_raw_value;
 use std::io;
 use std::sync::atomic::Ordering;
 
@@ -42,6 +41,17 @@ pub(super) enum Scope {
 pub(super) struct Progress<'a> {
     pub(super) reached: &'a dyn Fn(Nanos),
     pub(super) show: &'a dyn Fn(RunStatus, Nanos),
+}
+
+/// Gives a guest the part of its plan that it asks for.
+pub(super) fn answer(
+    machine: &mut Machine,
+    request: &Report,
+    schedule: &mut Schedule,
+    watch: &Watch<'_>,
+) -> Result<Report, Stop> {
+    let input = schedule.input(request, &mut machine.position).ok_or_else(out_of_turn)?;
+    machine.exchange(&input, watch)
 }
 
 impl Exact {
@@ -79,23 +89,15 @@ impl Exact {
             // These two also decide whether another cluster boots instead.
             let spec = ClusterSpec::shared(plan, &Boot::of(plan));
             let start = serde_json::to_vec(&(self.boot_order(plan, spec, Time::NEVER), &run));
-            let mut prefix =
-                Prefix::default().then(&start.map_err(io::Error::from)?).then(&settings.0);
-            let (mut prefixes, mut inputs) = (Vec::new(), Vec::new());
-            while !schedule.is_exhausted() {
-                let time = schedule.time();
-                let input = to_raw_value(&schedule.next()).map_err(io::Error::from)?;
-                prefixes.push(prefix);
-                prefix = prefix.then(input.get().as_bytes());
-                inputs.push((time, input));
-            }
+            let start = Prefix::default().then(&start.map_err(io::Error::from)?).then(&settings.0);
+            let prefixes = schedule.prefixes(start);
             let shared = self.prefixes.begin(&prefixes);
-            let (mut machine, mut index, mut trail, mut report);
+            let (mut machine, mut trail, mut report);
             if let Some(resumed) = self.prefixes.resume(&prefixes, cpu) {
-                (machine, index) = resumed;
-                (trail, report) = (self.prefixes.trail(shared), Ok(Report::Checkpoint));
+                machine = resumed;
+                (trail, report) = (self.prefixes.trail(shared), Ok(schedule.report_at_branch()));
             } else {
-                (machine, index) = (self.cluster(plan, usage, cpu, watch)?.machine, 0);
+                machine = self.cluster(plan, usage, cpu, watch)?.machine;
                 machine.set(&Settings::of(plan, &loops::join(&machine.boot_loops, loops)))?;
                 machine.status = RunStatus::Baseline;
                 (trail, report) = (self.prefixes.trail(shared), machine.exchange(&run, watch));
@@ -103,20 +105,18 @@ impl Exact {
             if report.is_ok() {
                 machine.start_plan()?;
             }
-            let resumed = inputs.get(index).map_or(Nanos::ZERO, |(time, _)| *time);
+            let resumed = schedule.time(machine.position);
             log::debug!(
                 "seed {} starts at {resumed} of its plan, with {} busy loops",
                 plan.seed,
                 loops.len()
             );
-            while let Ok(Report::Checkpoint) = report {
-                reached(inputs.get(index).map_or(schedule.time(), |(time, _)| *time));
-                trail.pass(index, &machine, self.snapshots.room(), cpu);
-                report = match inputs.get(index) {
-                    Some((_, input)) => machine.exchange(input, watch),
-                    None => machine.exchange(&schedule.next(), watch),
-                };
-                index += 1;
+            while let Ok(request @ (Report::Checkpoint | Report::NeedsSteps)) = &report {
+                reached(schedule.time(machine.position));
+                if let Some(index) = schedule.branch(request, machine.position) {
+                    trail.pass(index, &machine, self.snapshots.room(), cpu);
+                }
+                report = answer(&mut machine, request, &mut schedule, watch);
             }
             let execution =
                 report.and_then(|it| self.executed(it, (plan, loops), &mut machine, watch));
@@ -147,8 +147,8 @@ impl Exact {
             let mut machine = self.cluster(plan, BootUse::Second, cpu, watch)?.machine;
             machine.set(&Settings::of(plan, &loops::join(&machine.boot_loops, loops)))?;
             let mut report = machine.exchange(&Run::new(head, plan, Time::NEVER), watch);
-            while let Ok(Report::Checkpoint) = report {
-                report = machine.exchange(&schedule.next(), watch);
+            while let Ok(request @ (Report::Checkpoint | Report::NeedsSteps)) = &report {
+                report = answer(&mut machine, request, &mut schedule, watch);
             }
             let ended = report
                 .and_then(|it| self.executed(it, (plan, loops), &mut machine, watch))

@@ -2,9 +2,12 @@
 //!
 //! The head has what a run needs from the start. Operations, faults and the end follow shortly before their times. So
 //! two plans that differ only from some time on have the same head, and the same parts until then. Even how long a
-//! fault lasts comes at its end, because shortening a plan shortens the faults under way.
+//! fault lasts comes at its end, because shortening a plan shortens the faults under way. Steps have no times, so the
+//! run asks for the next ones when it needs them.
 
-use super::{ClientPlan, Plan, PlannedFault, PlannedOperation};
+use super::rounds::MIN_REPETITIONS;
+use super::script::{Act, ScriptStep};
+use super::{ClientPlan, Disks, Plan, PlannedFault, PlannedOperation};
 use crate::faults::NodeSpec;
 use chaos_node::{Nanos, NodeId};
 use serde::{Deserialize, Serialize};
@@ -41,16 +44,23 @@ pub struct Parts {
     faults: VecDeque<(Nanos, PlannedFault)>,
     lengths: VecDeque<(Nanos, (usize, Nanos))>,
     ending: Option<Ending>,
+    /// The steps after those of the head, in the groups that a run asks for.
+    pub steps: Vec<Vec<ScriptStep>>,
 }
 
+/// A group has this fraction of the steps before it, so that a long script has few.
+const STEP_FRACTION: usize = 64;
+
 impl Plan {
-    /// Its head and the rest. Neither has its noise or its machine. A plan with a script is all head.
+    /// Its head and the rest. Neither has its noise or its machine. Of a script, only generated steps leave the head.
     pub fn split(&self) -> (Plan, Parts) {
         use std::mem::{replace, take};
         let mut head =
             Plan { noise: Vec::new(), machine: None, focus: None, lineage: None, ..self.clone() };
         if !head.script.is_empty() {
-            return (head, Parts::default());
+            let mut steps = self.groups_of_steps();
+            head.script = steps.remove(0);
+            return (head, Parts { steps, ..Parts::default() });
         }
         let mut operations = Vec::new();
         for (client, ClientPlan { operations: own }) in head.clients.iter_mut().enumerate() {
@@ -70,7 +80,47 @@ impl Plan {
             tour: take(&mut head.tour),
         };
         let (operations, faults) = (operations.into(), in_order(faults).into());
-        (head, Parts { operations, faults, lengths: lengths.into(), ending: Some(ending) })
+        let (lengths, ending) = (lengths.into(), Some(ending));
+        (head, Parts { operations, faults, lengths, ending, steps: Vec::new() })
+    }
+
+    /// The first group is for the head. A `watch` is in one group with the fault that it aims.
+    fn groups_of_steps(&self) -> Vec<Vec<ScriptStep>> {
+        let (mut groups, mut group) = (Vec::new(), Vec::new());
+        let (mut length, mut is_watching) = (self.steps_in_head(), false);
+        for (index, step) in self.script.iter().enumerate() {
+            group.push(step.clone());
+            match step.act {
+                Act::Watch { .. } => is_watching = true,
+                Act::Inject { .. } => is_watching = false,
+                _ => {}
+            }
+            if (group.len() >= length && !is_watching) || index + 1 == self.script.len() {
+                groups.push(std::mem::take(&mut group));
+                length = 1 + index / STEP_FRACTION;
+            }
+        }
+        groups
+    }
+
+    /// The head must show whether the script is a loop, and have the steps for which a cluster prepares.
+    fn steps_in_head(&self) -> usize {
+        let needs_preparation = |step: &ScriptStep| match &step.act {
+            Act::Inject { fault, .. } => {
+                fault.trouble().map(Disks::needed_for) == Some(Disks::Failing)
+            }
+            act => matches!(act, Act::Submit { .. } | Act::Count),
+        };
+        if self.has_written_steps() {
+            self.script.len()
+        } else {
+            let prepared = self.script.iter().rposition(needs_preparation).unwrap_or(0) + 1;
+            let round = self.round().len();
+            match self.rounds() {
+                Some(_) => prepared.next_multiple_of(round).max(round * MIN_REPETITIONS),
+                None => prepared,
+            }
+        }
     }
 }
 

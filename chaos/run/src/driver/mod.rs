@@ -420,7 +420,7 @@ impl<'a> Driver<'a> {
             Event::Stalled(stall) => {
                 self.excused.add(stall, self.plan.timeouts.operation / WAITS_PER_OPERATION, now);
             }
-            Event::Poll(sent) if self.script.is_some() => self.play(sent),
+            Event::Poll(sent) if self.script.is_some() => self.play(now, sent, &mut Vec::new),
             Event::Poll(_) => {}
         }
     }

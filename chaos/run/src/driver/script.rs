@@ -2,7 +2,7 @@
 
 use super::clients::Client;
 use super::{Alarm, Command, Driver, Phase};
-use crate::nemesis::{Ending, Script, Wish};
+use crate::nemesis::{Ending, MoreSteps, Script, Wish};
 use chaos_network::Sent;
 use chaos_node::{Nanos, NodeId};
 
@@ -20,13 +20,15 @@ impl Driver<'_> {
             && self.script.as_ref().is_some_and(|script| script.is_between_steps(now))
     }
 
-    /// Lets the script continue as far as it can. The faults end with the script.
-    pub(super) fn play(&mut self, sent: Option<Sent>) {
+    /// A [poll](super::Event::Poll) for a plan that may lack steps: lets the script continue as far as it can. The faults
+    /// end with the script.
+    pub fn play(&mut self, now: Nanos, sent: Option<Sent>, more: MoreSteps<'_>) {
+        self.now = now;
         let Some(script) = self.script.as_mut().filter(|_| self.phase == Phase::Faults) else {
             return;
         };
         let (before, next_fault) = (script.next(), self.nemesis.next());
-        let wishes = script.act(self.now, sent, &mut self.nemesis);
+        let wishes = script.act(self.now, sent, &mut self.nemesis, more);
         let (next, is_over) = (script.next(), script.end().is_some());
         for wish in wishes {
             self.grant(wish);

@@ -3,6 +3,7 @@
 use crate::{draw, load};
 use chaos_node::{Nanos, Rng};
 use chaos_plan::plan::Noise;
+use chaos_plan::plan::script::{Act, ScriptStep, Selection};
 use chaos_plan::plan::{Part, Plan};
 
 const STEP: Nanos = Nanos::from_millis(100);
@@ -64,4 +65,40 @@ fn late_changes_keep_the_head_and_the_early_parts() {
         assert_ne!(whole.1[12], less.1[12]);
     }
     assert!(cut_short > 0);
+}
+
+fn scripted(line: u64, acts: impl IntoIterator<Item = Act>) -> Plan {
+    Plan { script: acts.into_iter().map(|act| ScriptStep::new(line, act)).collect(), ..plan(1) }
+}
+
+/// The number of steps in the head, and in each later group.
+fn groups(plan: &Plan) -> Vec<usize> {
+    let (head, rest) = plan.split();
+    assert_eq!(
+        (head.rounds().is_some(), head.submitted()),
+        (plan.rounds().is_some(), plan.submitted())
+    );
+    let groups = [vec![head.script], rest.steps].concat();
+    assert_eq!(groups.concat(), plan.script);
+    groups.iter().map(Vec::len).collect()
+}
+
+#[test]
+fn generated_steps_follow_the_head_unless_a_run_needs_them_earlier() {
+    let wait = |time| Act::Wait { time: Nanos(time) };
+    assert_eq!(groups(&scripted(0, (1..=3).map(wait))), [1, 1, 1]);
+    assert_eq!(groups(&scripted(7, (1..=3).map(wait))), [3]);
+    assert_eq!(groups(&scripted(0, [wait(1), Act::Count, wait(2)])), [2, 1]);
+    assert_eq!(groups(&scripted(0, [1, 2].repeat(21).into_iter().map(wait))), [40, 1, 1]);
+    assert!(groups(&scripted(0, (1..=20_000).map(wait))).len() < 500);
+}
+
+#[test]
+fn a_watch_comes_with_its_fault() {
+    let watch = Act::Watch { of: Selection::default(), points: Vec::new() };
+    let fault = plan(1).faults[0].fault.clone();
+    let inject = Act::Inject { fault, draw: 0, on: None, lasts: None, name: None };
+    let wait = Act::Wait { time: Nanos(1) };
+    let acts = [wait.clone(), watch, wait.clone(), inject, wait];
+    assert_eq!(groups(&scripted(0, acts)), [1, 3, 1]);
 }

@@ -38,6 +38,9 @@ pub const PATTERN: &str = "pattern";
 /// The least time between two checks whether a node listens. It grows to a tenth of the wait.
 const POLL: Nanos = Nanos::from_millis(10);
 
+/// Returns the next steps of a plan that is [split](Plan::split), or none at its end.
+pub type MoreSteps<'a> = &'a mut dyn FnMut() -> Vec<ScriptStep>;
+
 /// What a world must do for a script.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Wish {
@@ -64,6 +67,8 @@ pub enum Wish {
 pub struct Script {
     nodes: Vec<NodeId>,
     steps: Vec<ScriptStep>,
+    /// Whether further steps may follow these.
+    is_open: bool,
     /// The index of the current step.
     place: usize,
     /// `None` if the current step has not begun.
@@ -137,6 +142,7 @@ impl Script {
             after_deadline: Vec::new(),
             nodes,
             steps: plan.script.clone(),
+            is_open: plan.has_generated_steps(),
             place: 0,
             start: None,
             limit: plan.duration,
@@ -210,7 +216,7 @@ impl Script {
     pub fn stopped(&mut self, node: NodeId) {
         self.cluster.set_up(node, false);
         if self.has_patterns {
-            self.place = self.steps.len();
+            (self.place, self.is_open) = (self.steps.len(), false);
         }
     }
 
@@ -265,10 +271,20 @@ impl Script {
     }
 
     /// Takes as many steps as it can. `sent` is what nodes have sent so far, if the world counts it.
-    pub fn act(&mut self, now: Nanos, sent: Option<Sent>, nemesis: &mut Nemesis) -> Vec<Wish> {
+    pub fn act(
+        &mut self,
+        now: Nanos,
+        sent: Option<Sent>,
+        nemesis: &mut Nemesis,
+        more: MoreSteps<'_>,
+    ) -> Vec<Wish> {
         self.sent = sent;
         let mut wishes = Vec::new();
         while self.end.is_none() {
+            if self.is_open && self.place == self.steps.len() {
+                self.steps.extend(more());
+                self.is_open = self.place < self.steps.len();
+            }
             let Some(step) = self.steps.get(self.place) else {
                 self.end = Some(self.conclude());
                 break;

@@ -13,7 +13,7 @@ struct Played(Script, Nemesis);
 
 impl Played {
     fn act(&mut self, now: Nanos, sent: Option<Sent>) -> Vec<Wish> {
-        self.0.act(now, sent, &mut self.1)
+        self.0.act(now, sent, &mut self.1, &mut Vec::new)
     }
 }
 

@@ -3,6 +3,7 @@
 use chaos_node::Nanos;
 use chaos_plan::facts::Recorded;
 use chaos_plan::plan::Part;
+use chaos_plan::plan::script::ScriptStep;
 use chaos_run::driver::{Keep, RunStatus};
 use nix::sys::time::TimeSpec;
 use nix::sys::timerfd::{ClockId, Expiration, TimerFd, TimerFlags, TimerSetTimeFlags};
@@ -26,6 +27,9 @@ pub enum Change {
 pub trait Host {
     /// Returns the change at this checkpoint, and the plan's time of the next. The first is at 0.
     fn checkpoint(&mut self, status: RunStatus) -> io::Result<(Change, Nanos)>;
+
+    /// The next steps of its script, or none at the end.
+    fn steps(&mut self) -> io::Result<Vec<ScriptStep>>;
 
     /// For the time after the last checkpoint.
     fn show(&mut self, status: RunStatus);

@@ -360,12 +360,20 @@ impl Run<'_, '_> {
         let mut now = self.cluster.now();
         if self.plan.script.is_empty() {
             return self.execute_commands(now);
-        } else if self.driver.is_between_steps(now) {
+        }
+        if self.driver.is_between_steps(now) {
             self.cluster.catch_up()?;
             self.pass_news()?;
             now = self.cluster.now();
         }
-        self.pass_at(now, Event::Poll(self.cluster.context.recorder.sent()))
+        let (sent, mut error) = (self.cluster.context.recorder.sent(), None);
+        self.tell_driver(now, |run| {
+            run.driver.play(now, sent, &mut || {
+                let steps = run.checkpoints.as_mut().map_or(Ok(Vec::new()), |it| it.host.steps());
+                steps.map_err(|why| error = Some(no_checkpoint(why))).unwrap_or_default()
+            });
+        })?;
+        error.map_or(Ok(()), Err)
     }
 
     fn export_history(&mut self) -> Result<(), String> {
@@ -472,17 +480,18 @@ impl Run<'_, '_> {
     }
 
     fn pass(&mut self, event: Event<'_>) -> Result<(), String> {
-        self.pass_at(self.cluster.now(), event)
-    }
-
-    /// Passes an event to the driver, unless it comes too late, and executes all commands.
-    fn pass_at(&mut self, now: Nanos, event: Event<'_>) -> Result<(), String> {
         if let Event::Attempt { client, attempt } = &event {
             self.cluster.traffic.attempted(*client, attempt);
         }
+        let now = self.cluster.now();
+        self.tell_driver(now, |run| run.driver.on(now, event))
+    }
+
+    /// Lets the driver act, unless it is too late, and executes all commands.
+    fn tell_driver(&mut self, now: Nanos, tell: impl FnOnce(&mut Self)) -> Result<(), String> {
         let known = self.driver.faults().len();
         if !self.is_over(now) {
-            self.driver.on(now, event);
+            tell(self);
         }
         if self.driver.faults().len() > known {
             announce(self.cluster, self.driver.faults(), known);
