@@ -4,7 +4,7 @@
 use super::console::{Console, Question};
 use super::phases::checkpoints::{Alarm, Host};
 use super::phases::probe::Served;
-use super::phases::{boot, run};
+use super::phases::{boot, ending, run};
 use super::state::Cluster;
 use crate::process::launcher::Launcher;
 use crate::process::{ArenaError, Arenas, Recording};
@@ -105,7 +105,7 @@ impl Guest {
         };
         drop(work);
         ended.unwrap_or_else(|reason| self.cluster.inconclusive(reason));
-        let (execution, recording) = run::finish(self.cluster, plan, driver);
+        let (execution, recording) = ending::finish(self.cluster, plan, driver);
         Ok(Outcome::Executed(Box::new(execution), recording))
     }
 

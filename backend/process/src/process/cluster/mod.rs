@@ -41,7 +41,7 @@ use chaos_plan::facts::Recorded;
 use chaos_plan::plan::{ClusterSpec, Plan};
 use chaos_property::{Execution, given_up};
 use chaos_run::world::WorldKind;
-use phases::{boot, run};
+use phases::{boot, ending, run};
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
@@ -97,5 +97,5 @@ pub(super) async fn execute_with(
         ended = work => ended,
     };
     ended.unwrap_or_else(|reason| cluster.inconclusive(reason));
-    run::finish(cluster, plan, driver)
+    ending::finish(cluster, plan, driver)
 }

@@ -7,6 +7,7 @@
 //! | `setup`, `probe` | runs the steps of `setup`; waits until the cluster serves |
 //! | `election` | waits for a leader, before the faults and after them |
 //! | `run`, `transport`, `checkpoints` | executes the driver's commands; carries a client's requests; takes more of the plan |
+//! | `ending` | runs the last tasks, and completes the record |
 //! | `template`, `suite` | runs test commands, and the project's own tests, before the faults and after them |
 
 pub(super) mod boot;
@@ -14,6 +15,7 @@ mod boot_faults;
 pub(super) mod checkpoints;
 mod decided;
 mod election;
+pub(super) mod ending;
 mod health;
 mod main_driver;
 pub(super) mod probe;

@@ -1,0 +1,144 @@
+//! The end of a run: the tasks that follow the driver's work, and the record of all that happened.
+
+use super::checkpoints::Host;
+use super::main_driver::{self, MainDriver};
+use super::{election, health, suite, template};
+use crate::process::cluster::nodes::Node;
+use crate::process::cluster::state::Cluster;
+use crate::process::{Recording, line_buffering};
+use chaos_node::NodeId;
+use chaos_plan::diagnostic::Diagnostic;
+use chaos_plan::facts::Recorded;
+use chaos_plan::facts::probe::Stage;
+use chaos_plan::plan::Plan;
+use chaos_property::{Execution, Phases};
+use chaos_run::driver::{Driver, RunStatus, Task};
+
+/// `listening` is the number of listeners before the faults.
+pub(super) async fn last_tasks(
+    cluster: &mut Cluster,
+    plan: &Plan,
+    tasks: Vec<Task>,
+    listening: usize,
+    mut main_drivers: Vec<MainDriver>,
+    mut host: Option<&mut dyn Host>,
+) -> Result<(), String> {
+    for task in tasks {
+        cluster.set_overdue(None);
+        cluster.end_backoff();
+        let status = match task {
+            Task::AwaitHealth(_) => RunStatus::Awaiting(Stage::Services),
+            Task::AwaitElection(_) => RunStatus::Awaiting(Stage::Election),
+            Task::Suite(_) => RunStatus::Awaiting(Stage::Suite),
+            Task::Interrupt | Task::Run(_) => RunStatus::Commands,
+        };
+        cluster.overtime.status.set(Some(status));
+        if let Some(host) = &mut host {
+            host.show(status);
+        }
+        match task {
+            Task::Interrupt => template::interrupt(cluster).await?,
+            Task::AwaitHealth(deadline) => {
+                health::recover(cluster, deadline).await?;
+                template::await_listeners(cluster, listening, deadline).await?;
+            }
+            Task::AwaitElection(deadline) => election::settle(cluster, plan, deadline).await?,
+            Task::Run(kind) => {
+                main_driver::finish(cluster, plan, std::mem::take(&mut main_drivers)).await?;
+                main_driver::run_ending(cluster, plan, kind).await?;
+            }
+            Task::Suite(deadline) => suite::repeat(cluster, plan, deadline).await?,
+        }
+    }
+    main_driver::await_checks(cluster, plan).await?;
+    for node in (1..=plan.nodes).map(NodeId) {
+        cluster.traffic.conclude(&mut cluster.context, &cluster.nodes, node);
+        if cluster.nodes[node]
+            .service
+            .as_ref()
+            .is_some_and(|service| service.is_done && !service.is_driver)
+        {
+            cluster.warn_of_sidecars(node, "exited");
+        }
+    }
+    if !plan.target.is_clientless() && cluster.traffic.is_absent(&cluster.context, &cluster.nodes) {
+        cluster.diagnose(Diagnostic::NodesUnconnected { nodes: plan.nodes });
+    }
+    report_buffers(cluster);
+    if let Some(overtime) = plan.baseline.overtime
+        && cluster.overtime.is_cancelled()
+    {
+        cluster.diagnose(Diagnostic::WaitShortened { limit: overtime.limit });
+    }
+    Ok(())
+}
+
+/// The other patterns of a log fail loudly if its lines do not arrive.
+fn report_buffers(cluster: &mut Cluster) {
+    let spec = &cluster.context.site.spec;
+    if !spec.never_logged.is_empty()
+        && spec.target.server.as_ref().is_some_and(|server| server.terminal.is_none())
+    {
+        let piped =
+            cluster.nodes.iter().filter(|node| !line_buffering::needs_terminal(spec, node.id));
+        let program = piped.flat_map(Node::processes).find_map(line_buffering::unflushed);
+        if let Some(program) = program {
+            cluster.diagnose(Diagnostic::LogBuffered { program });
+        }
+    }
+}
+
+/// Kills the cluster and collects what happened.
+pub fn finish(
+    mut cluster: Cluster,
+    plan: &Plan,
+    driver: Option<Driver<'_>>,
+) -> (Recorded, Recording) {
+    cluster.freeze_nodes();
+    let end = cluster.now();
+    let unserved =
+        Execution { phases: Phases { end, ..Phases::default() }, ..Execution::default() };
+    let planned =
+        driver.as_ref().map_or(&*cluster.context.site.spec.faults, Driver::faults).to_vec();
+    let driven = driver.map_or(unserved, |driver| driver.finish(end));
+    let nodes = cluster.end_nodes();
+    let context = &mut cluster.context;
+    let faults = cluster.faults.effects(context, &mut cluster.nodes, &planned, driven.faults);
+    cluster.nodes.record_forbidden_lines(context);
+    let declared = context.assertions.declared();
+    cluster.lag.record(context.events.overdue(end));
+    let node_cpu = nodes.iter().map(|end| end.cpu).sum();
+    cluster.context.site.consoles.take();
+    if let Some(diagnostic) = cluster.context.site.client_costs.get().diagnostic(node_cpu)
+        && driven.phases.ready.is_some()
+    {
+        cluster.diagnose(diagnostic);
+    }
+    let is_proven =
+        cluster.context.recorder.has_working_client || cluster.context.site.spec.has_template;
+    let (nodes, log_times): (_, Vec<_>) =
+        nodes.into_iter().map(|end| (end.record, end.log_times)).unzip();
+    let mut execution = cluster.context.recorder.complete(Execution {
+        faults,
+        messages: cluster.surroundings.take_messages(),
+        traffic: cluster.context.site.arena.with_traffic(|links| links.totals().into()),
+        node_cpu,
+        nodes,
+        lag: cluster.lag.longest(),
+        lost: cluster.context.site.arena.lost(),
+        ..driven
+    });
+    execution.facts.declared = declared;
+    if execution.trouble.is_none() && !is_proven {
+        execution.trouble = cluster.context.launcher.software().doubt(&execution);
+    }
+    let secrets = cluster.context.launcher.software().secrets(&cluster.context.site);
+    chaos_plan::facts::hide_secrets(&mut execution, plan, &secrets);
+    for (node, times) in (1..).map(NodeId).zip(log_times) {
+        times.add_to(&mut execution, node);
+    }
+    (
+        execution,
+        Recording::new(&cluster.context.site.arena, secrets, cluster.context.launcher.manifest()),
+    )
+}
