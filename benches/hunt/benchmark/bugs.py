@@ -9,7 +9,9 @@ from pathlib import Path
 from benches.hunt.benchmark.signature import Signature
 
 ROOT = Path(__file__).resolve().parents[3]
-REPORTED = [ROOT / "benches/hunt/known.toml", *sorted(ROOT.glob("benches/hunt/reported/*.toml"))]
+# An independent test set, which runs only if --bugs names it.
+ASIDE = ROOT / "benches/hunt/reported/aside.toml"
+REPORTED = [ROOT / "benches/hunt/known.toml", *sorted(set(ROOT.glob("benches/hunt/reported/*.toml")) - {ASIDE})]
 
 
 class NotTried(Exception):

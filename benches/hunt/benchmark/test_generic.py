@@ -1,12 +1,13 @@
 """Tests the controls on synthetic runs, and the command with a stand-in for chaos."""
 
 import json
+import re
 import subprocess
 import unittest
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from benches.hunt.benchmark.bugs import REPORTED, ROOT, load
+from benches.hunt.benchmark.bugs import ASIDE, REPORTED, ROOT, load
 from benches.hunt.benchmark.control import mismatch
 from benches.hunt.benchmark.generic import generic_workload
 from benches.hunt.benchmark.saved import Run, has_served, read_lines
@@ -148,6 +149,21 @@ class Generic(unittest.TestCase):
                 self.assertIn(f"| {name} |", table)
                 self.assertTrue(bug.fixed, name)
                 self.assertIn("target:", generic_workload(bug))
+
+    def selected(self, *flags: str | Path) -> set[str]:
+        table = subprocess.check_output([ROOT / "benches/hunt/known.py", "--generic", "--table", *flags], cwd=self.home, text=True)
+        return set(re.findall(r"(?m)^\| (\S+) \|.* not tried \|$", table))
+
+    def test_bugs_that_are_set_aside_run_only_on_request(self) -> None:
+        aside, others = set(load(ASIDE)), self.selected()
+        self.assertEqual((len(aside), len(others)), (10, 40))
+        self.assertEqual(self.selected("--bugs", ASIDE), aside)
+        self.assertEqual(self.selected("--half", "design") | self.selected("--half", "held-out"), others)
+        self.assertFalse(aside & others)
+
+    def test_bugs_that_are_set_aside_are_held_out_and_have_a_fix(self) -> None:
+        for name, bug in load(ASIDE).items():
+            self.assertTrue(bug.held_out and bug.fixed and "target:" in generic_workload(bug), name)
 
     def test_results_are_reused_until_the_control_changes(self):
         save(self.home / "run")

@@ -1,0 +1,10 @@
+# yaml-language-server: $schema=../../../../docs/workload.schema.json
+about: a Redis Cluster of three shards, each with a replica
+target:
+  run: exec bash benches/hunt/reported/aside/redis-cluster.sh
+  client: redis
+  ready: 'Cluster state changed: ok'
+  patience: 30s
+nodes: 6
+# Redis loses recent writes by design.
+checks: [recovery, no-crash]
