@@ -14,6 +14,7 @@ use chaos::faults::{Fault, Source, kill};
 use chaos::finding::Id;
 use chaos::finding::needs::is_needed;
 use chaos::plan::Plan;
+use chaos::plan::rounds::MIN_REPETITIONS;
 use chaos::search;
 use chaos::targets::Targets;
 use chaos::workload::Workload;
@@ -40,13 +41,18 @@ pub struct NewRuns {
     pub saved: SavedOptions,
     /// The number of runs without `-n`.
     pub default_count: u64,
-    /// Whether the failure was found in a listed situation, or needs long values. Otherwise those do not bear on it.
+    /// Whether the failure was found in a listed situation, or needs long values or many operations. Otherwise those do not bear on it.
     pub needs_list: bool,
 }
 
-fn needs_list(plan: &Plan) -> bool {
-    plan.max_value_size > 0
-        || plan.lineage.as_ref().is_some_and(|lineage| lineage.strategy == search::LIST)
+fn needs_list(counterexample: &Plan, originals: &[Plan]) -> bool {
+    let is_listed = |plan: &Plan| {
+        plan.max_value_size > 0
+            || plan.lineage.as_ref().is_some_and(|lineage| lineage.strategy == search::LIST)
+    };
+    // Half a fix may only raise the number of operations that the failure needs.
+    counterexample.operations().count() >= MIN_REPETITIONS
+        || originals.iter().chain([counterexample]).any(is_listed)
 }
 
 impl Surroundings {
@@ -85,7 +91,7 @@ impl Surroundings {
             keep_needed_faults(&mut workload, &finding.id);
             saved.options.world =
                 WorldOptions { machine: saved.options.world.machine, ..options.world.clone() };
-            let needs_list = found.originals.iter().chain([plan]).any(needs_list);
+            let needs_list = needs_list(plan, &found.originals);
             let is_certain = finding.before.is_some_and(|rate| rate.failed == rate.of);
             let default_count = match options.world.kind() {
                 // Simulations and tests are cheaper than clusters, and their failures are rarer.
@@ -156,6 +162,19 @@ fn keep_needed_faults(workload: &mut Workload, finding: &Id) {
 
 #[cfg(test)]
 mod tests {
+    use super::{Plan, needs_list};
+    use chaos::plan::ClientPlan;
+
+    #[test]
+    fn a_counterexample_with_many_operations_needs_the_list() {
+        let plan = chaos::testing::plan();
+        let with = |count| {
+            let operations = vec![plan.read_of(&"x".into()); count];
+            Plan { clients: vec![ClientPlan { operations }], ..plan.clone() }
+        };
+        assert!(needs_list(&with(20), &[]) && !needs_list(&with(19), &[with(500)]));
+    }
+
     #[test]
     fn new_runs_have_the_faults_that_a_finding_needs() {
         for (faults, id, expected) in [
