@@ -9,6 +9,7 @@ use std::collections::VecDeque;
 use std::io;
 use std::os::fd::OwnedFd;
 use std::task::{Context, Poll};
+use tokio::net::unix::pipe;
 use tokio::sync::mpsc::{Receiver, Sender, channel};
 
 /// How often the tester measures how late it is, and looks for nodes that have exited.
@@ -96,6 +97,17 @@ pub enum Input {
     /// With the time for which it was set.
     Timer(Nanos, Timer),
     Output(Event),
+    /// A [watched](Events::watch) descriptor has become readable.
+    Changed,
+}
+
+/// A change that a tick would notice too, but perhaps much later.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Watched {
+    /// The exit of this process.
+    Exit(i32),
+    /// The first write of an SDK.
+    FirstWrite,
 }
 
 pub struct Events {
@@ -103,6 +115,7 @@ pub struct Events {
     /// What the driver has not received yet.
     news: VecDeque<News>,
     output: Output,
+    watched: Vec<(Watched, pipe::Receiver)>,
     /// For the responses to `status`.
     sender: Sender<Event>,
     responses: Receiver<Event>,
@@ -113,7 +126,14 @@ impl Events {
         let mut timers = Timers::new(now);
         timers.set(now, now + TICK, Timer::Tick);
         let (sender, responses) = channel(MOST_NODES.into());
-        Events { timers, news: VecDeque::new(), output: Output::default(), sender, responses }
+        Events {
+            timers,
+            news: VecDeque::new(),
+            output: Output::default(),
+            watched: Vec::new(),
+            sender,
+            responses,
+        }
     }
 
     /// A timer goes before output, which may never end.
@@ -122,9 +142,25 @@ impl Events {
             Poll::Ready(Input::Timer(at, timer))
         } else if let Poll::Ready(Some(response)) = self.responses.poll_recv(context) {
             Poll::Ready(Input::Output(response))
+        } else if let Poll::Ready(event) = self.output.poll_next(context) {
+            Poll::Ready(Input::Output(event))
         } else {
-            self.output.poll_next(context).map(Input::Output)
+            let before = self.watched.len();
+            self.watched.retain(|(_, file)| file.poll_read_ready(context).is_pending());
+            if self.watched.len() < before { Poll::Ready(Input::Changed) } else { Poll::Pending }
         }
+    }
+
+    /// Reports once that the descriptor is readable, and reads nothing. It is opened only if that change is not watched yet.
+    pub fn watch(
+        &mut self,
+        change: Watched,
+        open: &dyn Fn() -> io::Result<OwnedFd>,
+    ) -> io::Result<()> {
+        if self.watched.iter().all(|(known, _)| *known != change) {
+            self.watched.push((change, pipe::Receiver::from_owned_fd_unchecked(open()?)?));
+        }
+        Ok(())
     }
 
     /// All lines that processes have written by now, and the responses to `status`. It does not wait.

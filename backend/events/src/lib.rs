@@ -15,7 +15,7 @@ mod tasks;
 mod timers;
 
 pub use connection::Connection;
-pub use events::{Events, Input, News, TICK, Timer};
+pub use events::{Events, Input, News, TICK, Timer, Watched};
 pub use output::{Event, Source, lines};
 pub use recorder::Recorder;
 pub use tasks::{Tasks, before, block_on};

@@ -205,6 +205,12 @@ impl AsFd for PidFd {
     }
 }
 
+impl From<PidFd> for OwnedFd {
+    fn from(process: PidFd) -> OwnedFd {
+        process.0
+    }
+}
+
 impl PidFd {
     pub fn open(pid: i32) -> nix::Result<PidFd> {
         // SAFETY: the call takes numbers only, and returns a descriptor that nothing else owns.

@@ -51,3 +51,14 @@ fn an_idle_minute_costs_the_tester_few_system_calls() {
         assert!((1..=300).contains(&calls), "{first}: {calls}");
     }
 }
+
+#[test(slow, needs(Kernel, Program("redis-server"), Program("redis-cli")))]
+fn an_exit_after_idle_minutes_precedes_the_next_fault_although_a_child_keeps_the_output_open() {
+    let server =
+        REDIS.replace("run: ", "run: sleep 9999 & (sleep 300; redis-cli shutdown) & exec ");
+    let fault = "inject: { fault: { disk: { kinds: [full], lasts: 1s } }, nodes: [n1] }";
+    let steps = format!("duration: 20m\nsteps: [wait: 301s, {fault}, wait: 2s]");
+    let home = Home::with(&format!("{server}  port: 6379\n  client: redis\n{steps}"));
+    let ended = home.uncached("run w.yaml --exact --seed 1 -n 1 --no-shrink", &[]).code(1);
+    assert!(ended.err.contains("no-crash violated"), "{ended}");
+}

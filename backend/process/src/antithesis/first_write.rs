@@ -3,6 +3,7 @@
 use super::Inbox;
 use rustix::fs::inotify::{self, CreateFlags, WatchFlags};
 use std::io;
+use std::os::fd::{AsFd, OwnedFd};
 use tokio::net::unix::pipe::Receiver;
 
 /// An inotify instance that is never read, and so stays readable.
@@ -16,6 +17,11 @@ impl FirstWrite {
             inotify::add_watch(&events, directory, writes | WatchFlags::ONESHOT)?;
         }
         Receiver::from_owned_fd_unchecked(events).map(FirstWrite)
+    }
+
+    /// A copy, which becomes readable with that write.
+    pub(crate) fn descriptor(&self) -> io::Result<OwnedFd> {
+        self.0.as_fd().try_clone_to_owned()
     }
 
     /// As of the runtime's last wait for events. It makes no system call.

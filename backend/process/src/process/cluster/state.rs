@@ -139,6 +139,12 @@ impl Cluster {
         match poll_fn(|task| self.context.events.poll_next(now, task)).await {
             Input::Timer(at, timer) => self.fire(at, timer),
             Input::Output(event) => self.handle(event),
+            Input::Changed => {
+                self.end_backoff();
+                self.nodes.sweep();
+                self.nodes.check_claims(&mut self.context);
+                Ok(())
+            }
         }
     }
 
@@ -203,7 +209,8 @@ impl Cluster {
             return if at + IDLE_TICK < self.faults.idle_until() { IDLE_TICK } else { TICK };
         }
         // Health checks have intervals, and a program with an SDK may wait for a quiet period.
-        let is_watched = site.spec.target.has_containers() || self.context.assertions.has_sdk();
+        let is_watched =
+            site.spec.target.has_containers() || self.context.assertions.needs_polling();
         let longest =
             if is_watched && !site.spec.target.is_test() { IDLE_TICK } else { Nanos::MAX };
         (at.saturating_sub(self.changed) / BACKOFF).clamp(TICK, longest)

@@ -18,7 +18,7 @@ pub struct Assertions {
     /// n1 first. Only the user's own programs have them.
     inboxes: Vec<Inbox>,
     /// Only in exact runs, where system calls are expensive. A host allows each user few inotify instances.
-    first_write: Option<FirstWrite>,
+    pub(super) first_write: Option<FirstWrite>,
     declared: BTreeMap<(String, AssertionKind), Assertion>,
     /// Those that were true, or false.
     evaluated: BTreeSet<(String, AssertionKind, bool)>,

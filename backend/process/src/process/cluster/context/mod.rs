@@ -7,7 +7,8 @@ pub(super) use chaos_backend_events::{Event, Input, News, Source, TICK, Timer};
 use crate::process::NodeProcess;
 use crate::process::launcher::{Launcher, Site};
 use assertions::Assertions;
-use chaos_backend_events::{Events, Recorder};
+use chaos_backend_events::{Events, Recorder, Watched};
+use chaos_backend_sys::process::PidFd;
 use chaos_node::{Nanos, NodeId, Observation};
 use chaos_plan::facts::Payload;
 use chaos_plan::facts::notes::Note;
@@ -45,8 +46,18 @@ impl Context {
         self.events.set(now, now + time, timer);
     }
 
-    /// Reads the output of a process from now on.
+    /// Ticks become rare in an exact run, so an exit must wake the tester. The end of its output may not, because a child
+    /// can keep that open.
+    pub fn watch_exit(&mut self, pid: i32) {
+        if self.site.world.is_deterministic() {
+            // It fails if the process is gone, which the next tick notices.
+            let _ = self.events.watch(Watched::Exit(pid), &|| Ok(PidFd::open(pid)?.into()));
+        }
+    }
+
+    /// Reads the output of a process from now on, and notices its exit.
     pub fn follow(&mut self, process: &mut NodeProcess, source: Source) -> io::Result<()> {
+        self.watch_exit(process.id() as i32);
         let Some(output) = process.take_stdout() else { return Ok(()) };
         self.events.read(output, process.take_terminal(), source)
     }
@@ -68,7 +79,8 @@ impl Context {
 
     pub fn open_assertions(&mut self) -> io::Result<()> {
         self.assertions = Assertions::open(&self.site)?;
-        Ok(())
+        let Some(first_write) = &self.assertions.first_write else { return Ok(()) };
+        self.events.watch(Watched::FirstWrite, &|| first_write.descriptor())
     }
 
     pub fn read_assertions(&mut self) {

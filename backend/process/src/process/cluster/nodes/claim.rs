@@ -5,15 +5,18 @@
 
 use super::node::Node;
 use crate::process::NodeProcess;
+use crate::process::cluster::context::Context;
 use crate::process::stat::is_alive;
 
 pub(super) struct Claimants(Vec<i32>);
 
 impl Claimants {
     /// Without the processes that chaos has started, whose exit is that of the node.
-    pub(super) fn of(node: &Node) -> Claimants {
+    pub(super) fn of(node: &Node, context: &mut Context) -> Claimants {
         let (all, own) = (node.processes.iter().flat_map(NodeProcess::processes), node.leaders());
-        Claimants(all.filter(|pid| !own.contains(pid) && may_have_written(*pid)).collect())
+        let pids = Vec::from_iter(all.filter(|pid| !own.contains(pid) && may_have_written(*pid)));
+        pids.iter().for_each(|pid| context.watch_exit(*pid));
+        Claimants(pids)
     }
 
     /// Whether one has exited since the last call.

@@ -193,7 +193,9 @@ impl Nodes {
         if !election.observer.leads_by_log(node) {
             election.claims.remove(&node);
         } else if is_current {
-            election.claims.insert(node, Claimants::of(&self.all[usize::from(node.0) - 1]));
+            election
+                .claims
+                .insert(node, Claimants::of(&self.all[usize::from(node.0) - 1], context));
         }
         for (about, observation) in news {
             let start = if about == node { start } else { self[about].starts };
