@@ -76,8 +76,7 @@ fn neither_a_busy_loop_nor_an_injected_delay_is_a_hang() {
 #[test(slow, needs(Kernel, Program("cc")))]
 fn each_failing_test_gets_its_own_cause() {
     let home = compiled(include_str!("machine/assumptions.c"));
-    // With seed 9, the ordinary machine of one trial draws the same port twice.
-    let ended = home.uncached("test --seed 10 -n 30 --format json -- ./a", &[]).code(1);
+    let ended = test(&home, "-n 30 --format json -- ./a").code(1);
     let report = ended.json();
     let failures = report["failures"].as_array().unwrap();
     let expected = [
@@ -91,7 +90,7 @@ fn each_failing_test_gets_its_own_cause() {
     for (name, cause) in expected {
         let failure = failures.iter().find(|it| it["kind"] == format!("tests: {name}")).unwrap();
         assert!(failure["cause"][0].as_str().unwrap().starts_with(cause), "{ended}");
-        assert_ne!(failure["seed"], 10, "the first run is ordinary");
+        assert_ne!(failure["seed"], 1, "the first run is ordinary");
     }
     test(&home, "-n 12 --date 2040-01-01 --no-vary directories,ports,reads,stalls -- ./a").code(0);
 }

@@ -1,6 +1,5 @@
 /* Tests that each assume something about their machine, and print TAP. */
 #include <dirent.h>
-#include <fcntl.h>
 #include <netinet/in.h>
 #include <stdio.h>
 #include <string.h>
@@ -41,8 +40,6 @@ int main(void)
 	mkdir("/tmp/d", 0700);
 	check("dot_first", !strcmp(readdir(opendir("/tmp/d"))->d_name, "."));
 
-	/* An ordinary machine repeats a port by chance, and then rightly needs no cause. The widest range makes that rarest. */
-	dprintf(open("/proc/sys/net/ipv4/ip_local_port_range", O_WRONLY), "1024 65535");
 	close(listener());
 	port = address.sin_port;
 	server = listener();
