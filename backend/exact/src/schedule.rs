@@ -60,11 +60,13 @@ impl Schedule {
             let next = prefix.then(input.get().as_bytes());
             std::mem::replace(&mut prefix, next)
         };
-        let of_steps = self.steps.iter().map(|input| read(input)).collect();
-        match self.branches_at_steps {
-            true => of_steps,
-            false => self.checkpoints.iter().map(|(_, input)| read(input)).collect(),
+        if self.branches_at_steps {
+            return self.steps.iter().map(|input| read(input)).collect();
         }
+        for input in &self.steps {
+            read(input);
+        }
+        self.checkpoints.iter().map(|(_, input)| read(input)).collect()
     }
 
     /// The report of a guest that waits at one of the [prefixes](Schedule::prefixes).

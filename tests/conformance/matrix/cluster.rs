@@ -52,7 +52,7 @@ pub(super) fn execute(plan: &Plan, profile: Profile, behaviour: Behaviour) -> Re
             cluster.server.begin();
             driver.start(cluster.now);
         }
-        driver.on(cluster.now, Event::Poll(None));
+        driver.play(cluster.now, None, &mut Vec::new);
         while let Some(command) = driver.command() {
             cluster.obey(command);
         }

@@ -108,3 +108,10 @@ impl Disks {
         }
     }
 }
+
+impl Fault {
+    /// Whether it delays or fails fsyncs, which must then be intercepted from the start.
+    pub fn affects_syncs(&self) -> bool {
+        self.trouble().map(Disks::needed_for) == Some(Disks::Failing)
+    }
+}

@@ -7,7 +7,7 @@
 
 use super::rounds::MIN_REPETITIONS;
 use super::script::{Act, ScriptStep};
-use super::{ClientPlan, Disks, Plan, PlannedFault, PlannedOperation};
+use super::{ClientPlan, Plan, PlannedFault, PlannedOperation};
 use crate::faults::NodeSpec;
 use chaos_node::{Nanos, NodeId};
 use serde::{Deserialize, Serialize};
@@ -106,9 +106,7 @@ impl Plan {
     /// The head must show whether the script is a loop, and have the steps for which a cluster prepares.
     fn steps_in_head(&self) -> usize {
         let needs_preparation = |step: &ScriptStep| match &step.act {
-            Act::Inject { fault, .. } => {
-                fault.trouble().map(Disks::needed_for) == Some(Disks::Failing)
-            }
+            Act::Inject { fault, .. } => fault.affects_syncs(),
             act => matches!(act, Act::Submit { .. } | Act::Count),
         };
         if self.has_written_steps() {
@@ -116,9 +114,10 @@ impl Plan {
         } else {
             let prepared = self.script.iter().rposition(needs_preparation).unwrap_or(0) + 1;
             let round = self.round().len();
-            match self.rounds() {
-                Some(_) => prepared.next_multiple_of(round).max(round * MIN_REPETITIONS),
-                None => prepared,
+            if round < self.script.len() {
+                prepared.next_multiple_of(round).max(round * MIN_REPETITIONS)
+            } else {
+                prepared
             }
         }
     }

@@ -26,7 +26,6 @@ use crate::nemesis::{LogStep, Nemesis, Script};
 use chaos_checker::EventType;
 use chaos_checker::transactions::Level;
 use chaos_client::{Attempt, Recorder, Sessions};
-use chaos_network::Sent;
 use chaos_node::behaviour::{Api, LockTerms, Workflow};
 use chaos_node::commits::CatchUp;
 use chaos_node::{Nanos, NodeId, Observation, Profile, Reply, Request};
@@ -78,8 +77,6 @@ pub enum Event<'a> {
     Listening(NodeId),
     /// In real time, the waits since the last such event. This causes no command.
     Stalled(Stall),
-    /// Lets a script continue. It follows every other event, with the messages that nodes have sent, if the backend knows them.
-    Poll(Option<Sent>),
 }
 
 /// What the driver waits for.
@@ -420,8 +417,6 @@ impl<'a> Driver<'a> {
             Event::Stalled(stall) => {
                 self.excused.add(stall, self.plan.timeouts.operation / WAITS_PER_OPERATION, now);
             }
-            Event::Poll(sent) if self.script.is_some() => self.play(now, sent, &mut Vec::new),
-            Event::Poll(_) => {}
         }
     }
 

@@ -14,14 +14,14 @@ impl Driver<'_> {
         }
     }
 
-    /// Whether the next [poll](super::Event::Poll) would end or begin a step.
+    /// Whether the next [poll](Driver::play) would end or begin a step.
     pub fn is_between_steps(&self, now: Nanos) -> bool {
         self.phase == Phase::Faults
             && self.script.as_ref().is_some_and(|script| script.is_between_steps(now))
     }
 
-    /// A [poll](super::Event::Poll) for a plan that may lack steps: lets the script continue as far as it can. The faults
-    /// end with the script.
+    /// Lets the script continue as far as it can. The faults end with the script. A backend polls this after every event,
+    /// with the messages that nodes have sent, if it knows them. `more` returns the steps that the head of a plan lacks.
     pub fn play(&mut self, now: Nanos, sent: Option<Sent>, more: MoreSteps<'_>) {
         self.now = now;
         let Some(script) = self.script.as_mut().filter(|_| self.phase == Phase::Faults) else {

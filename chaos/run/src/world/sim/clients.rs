@@ -24,6 +24,18 @@ impl Run<'_> {
     pub(super) fn drive(&mut self, event: driver::Event<'_>) {
         let Some(driver) = &mut self.driver else { return };
         driver.on(self.now, event);
+        self.execute_commands();
+    }
+
+    /// Lets a script continue.
+    pub(super) fn play(&mut self) {
+        let Some(driver) = &mut self.driver else { return };
+        driver.play(self.now, Some(self.traffic), &mut Vec::new);
+        self.execute_commands();
+    }
+
+    #[inline]
+    fn execute_commands(&mut self) {
         while let Some(command) = self.driver.as_mut().and_then(driver::Driver::command) {
             self.command(command);
         }

@@ -58,7 +58,7 @@ pub(super) struct Run<'a> {
     pub(super) driver: Option<Driver<'a>>,
     /// A script looks at every event, and expects a killed node to be down at once.
     pub(super) is_scripted: bool,
-    traffic: Sent,
+    pub(super) traffic: Sent,
     messages: Option<MessageRecorder>,
     trace: Vec<Traced>,
     facts: Facts,
@@ -139,7 +139,7 @@ impl<'a> Run<'a> {
             }
             driver.start(self.now);
             self.driver = Some(driver);
-            self.drive(driver::Event::Poll(Some(self.traffic)));
+            self.play();
             self.simulate(stop)?;
         }
         Some(self.finish())
@@ -158,7 +158,7 @@ impl<'a> Run<'a> {
             self.happen(event);
             if self.is_scripted {
                 cold_path();
-                self.drive(driver::Event::Poll(Some(self.traffic)));
+                self.play();
             }
             if self.events.is_multiple_of(EVENTS_A_LOOK) && stop() {
                 return None;

@@ -12,7 +12,7 @@ mod node;
 mod service;
 mod shutdown;
 
-pub(super) use disk::{Disk, affects_syncs, describe_power_cut};
+pub(super) use disk::{Disk, describe_power_cut};
 pub(super) use lifecycle::{Exited, check_exit, launch};
 pub(super) use node::{Ended, Hold, Node, log_end};
 pub(super) use service::{STEADY, Service};

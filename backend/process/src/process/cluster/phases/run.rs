@@ -7,13 +7,13 @@ use super::transport::Transport;
 use super::{decided, ending, main_driver, suite, template};
 use crate::process::cluster::context::{Context, News, Timer};
 use crate::process::cluster::faults::watch_points;
-use crate::process::cluster::nodes::affects_syncs;
 use crate::process::cluster::state::Cluster;
 use chaos_backend_events::Tasks;
 use chaos_client::Attempt;
 use chaos_node::{Nanos, NodeId, Reply, Request, Value};
 use chaos_plan::diagnostic::Diagnostic;
 use chaos_plan::facts::notes::{Exchange, Note};
+use chaos_plan::faults::Fault;
 use chaos_plan::plan::template::Template;
 use chaos_plan::plan::{Plan, PlannedFault, Property};
 use chaos_run::driver::{Alarm, Booted, Command, Driver, Event, Task};
@@ -93,7 +93,7 @@ pub async fn run<'p>(
     }
     announce(cluster, &plan.faults, 0);
     // A step comes with its index only later, but fsyncs are intercepted from the start.
-    if let Some(fault) = plan.all_faults().position(|it| it.trouble().is_some_and(affects_syncs)) {
+    if let Some(fault) = plan.all_faults().position(Fault::affects_syncs) {
         cluster.nodes.iter().for_each(|node| node.disk.expect(fault));
     }
     let transports = connect(cluster, plan, served).await?;
@@ -151,7 +151,7 @@ pub async fn run<'p>(
 
 /// Prepares links and disks for the faults from the index `new` on.
 fn announce(cluster: &Cluster, faults: &[PlannedFault], new: usize) {
-    let first = faults.iter().position(|it| it.fault.trouble().is_some_and(affects_syncs));
+    let first = faults.iter().position(|it| it.fault.affects_syncs());
     if let Some(fault) = first.filter(|first| *first >= new) {
         cluster.nodes.iter().for_each(|node| node.disk.expect(fault));
     }

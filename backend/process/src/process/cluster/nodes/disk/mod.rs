@@ -37,10 +37,6 @@ pub fn intercepts_syncs(spec: &ClusterSpec) -> bool {
     spec.disks == Disks::Failing
 }
 
-pub fn affects_syncs(trouble: Trouble) -> bool {
-    Disks::needed_for(trouble) == Disks::Failing
-}
-
 #[derive(Default)]
 pub struct Disk {
     faults: Shared,
