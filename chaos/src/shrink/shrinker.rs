@@ -288,6 +288,11 @@ impl Shrinker<'_> {
         self.consider(plans.len(), self.attempts, &|index| plans[index].clone())
     }
 
+    /// Whether one of these plans fails. The best case stays as it is.
+    pub fn any_fails(&mut self, count: usize, plan: &Candidates<'_>) -> bool {
+        self.first_failure(count, &|index| Some(plan(index))).is_some()
+    }
+
     /// Removes all items of a list that are not needed.
     pub fn thin<T: Clone + Sync>(&mut self, list: fn(&mut Plan) -> &mut Vec<T>) {
         let items = list(&mut self.plan).clone();

@@ -24,10 +24,7 @@ pub(super) fn simplify(shrinker: &mut Shrinker<'_>) {
 
 /// `events` returns the ids of those that happen in the best plan.
 fn search(shrinker: &mut Shrinker<'_>, events: fn(&Shrinker<'_>) -> Vec<u32>) {
-    let machine = Machine::of(&shrinker.plan);
-    let ordinary =
-        shrinker.plan.clone().on(Machine { events: None, ..machine.without(&Dimension::ALL) });
-    if machine.is_ordinary() || shrinker.consider(1, SEEDS, &|_| ordinary.clone()).is_some() {
+    if Machine::of(&shrinker.plan).is_ordinary() || make_ordinary(shrinker) {
         return;
     }
     single_dimension(shrinker, 1);
@@ -47,6 +44,20 @@ fn search(shrinker: &mut Shrinker<'_>, events: fn(&Shrinker<'_>) -> Vec<u32>) {
         dates.map(|start| shrinker.plan.clone().on(Machine { start, ..machine.clone() })),
     );
     shrinker.first_of(&plans);
+}
+
+/// Continues on an ordinary machine if that fails with the same seed, or with two others. A single other one may have
+/// met by chance what the varied machine causes reliably, such as a port that is used twice.
+fn make_ordinary(shrinker: &mut Shrinker<'_>) -> bool {
+    let machine = Machine::of(&shrinker.plan).without(&Dimension::ALL);
+    let ordinary = shrinker.plan.clone().on(Machine { events: None, ..machine });
+    let with_seed =
+        |number| reschedule(ordinary.clone(), Fork::Start, reseeded(ordinary.seed, 1, number));
+    if shrinker.consider(1, 1, &|_| ordinary.clone()).is_some() {
+        return true;
+    }
+    shrinker.any_fails(SEEDS - 1, &|index| with_seed(1 + index))
+        && shrinker.consider(2 * SEEDS, 1, &|index| with_seed(SEEDS + index)).is_some()
 }
 
 /// Most failures need only one.
@@ -139,5 +150,15 @@ mod tests {
     #[test]
     fn an_event_that_only_changes_random_numbers_is_no_cause() {
         assert!(shrunk(&|plan, ids| (plan.seed + ids.len() as u64) % 3 == 1).is_ordinary());
+    }
+
+    #[test]
+    fn one_chance_failure_of_an_ordinary_machine_hides_no_cause() {
+        let rare_seed = std::sync::OnceLock::new();
+        let left = shrunk(&|plan, _| {
+            Machine::of(plan).stall.is_some()
+                || (plan.seed != 105 && plan.seed == *rare_seed.get_or_init(|| plan.seed))
+        });
+        assert!(rare_seed.get().is_some() && left.stall.is_some());
     }
 }
