@@ -2,7 +2,7 @@
 
 use super::disk;
 use super::dns::NameServer;
-use super::node::{Hold, Node, Phase};
+use super::node::{Hold, Node, OwnExit, Phase};
 use super::service::Exit;
 use crate::process::cluster::context::{Context, News, Source, TICK, Timer};
 use crate::process::launcher::{Site, Start};
@@ -99,9 +99,9 @@ pub fn check_exit(
             node.processes[0].try_wait().map(|status| format!(" ({status})")).unwrap_or_default();
         return Some(Exited::OnRequest { outcome: format!("exited{status}") });
     }
-    let (exit, crash, lacks_names) = node.own_end(start, now)?;
+    let OwnExit { exit, crash, lacks_names, disk_fault } = node.own_end(start, now)?;
     // Most programs exit when an fsync fails. That is no crash.
-    let culprit = node.disk.culprit().filter(|_| exit != Exit::Done);
+    let culprit = disk_fault.filter(|_| exit != Exit::Done);
     match (culprit, exit) {
         (Some(_), _) => node.phase = Phase::AwaitsRepair,
         (None, Exit::Crash) if lacks_names => {

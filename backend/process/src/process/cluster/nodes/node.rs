@@ -19,6 +19,16 @@ use std::rc::{Rc, Weak};
 /// How many bytes of a crashed node's standard error are kept as its last words.
 const LAST_WORDS: usize = 4 << 10;
 
+/// An exit that no fault has asked for.
+pub(super) struct OwnExit {
+    pub(super) exit: Exit,
+    pub(super) crash: Crash,
+    /// Whether a failed lookup excuses it.
+    pub(super) lacks_names: bool,
+    /// The disk fault that excuses it.
+    pub(super) disk_fault: Option<usize>,
+}
+
 /// What keeps a node from running.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Hold {
@@ -283,7 +293,7 @@ impl Node {
         };
         if has_crashed
             && !self.may_exit
-            && self.disk.culprit().is_none()
+            && self.disk.culprit_of(processes[dead].try_wait()).is_none()
             && !self.lacks_names(&processes[dead], now)
         {
             self.crashed = self.crashed.take().or_else(|| Some(self.crash(&processes[dead], now)));
@@ -353,8 +363,8 @@ impl Node {
         self.runs(self.starts);
     }
 
-    /// The exit of this start, if it ended by itself, and whether a failed lookup excuses it.
-    pub(super) fn own_end(&mut self, start: u32, now: Nanos) -> Option<(Exit, Crash, bool)> {
+    /// The exit of this start, if it ended by itself.
+    pub(super) fn own_end(&mut self, start: u32, now: Nanos) -> Option<OwnExit> {
         if start != self.starts {
             return None;
         }
@@ -365,8 +375,11 @@ impl Node {
         }
         processes.iter().for_each(|process| self.keep(process, now));
         let culprit = self.culprit.take().unwrap_or(0);
-        processes.get(culprit).map(|process| {
-            (self.classify(process, now), self.crash(process, now), self.lacks_names(process, now))
+        processes.get(culprit).map(|process| OwnExit {
+            exit: self.classify(process, now),
+            crash: self.crash(process, now),
+            lacks_names: self.lacks_names(process, now),
+            disk_fault: self.disk.culprit_of(process.try_wait()),
         })
     }
 

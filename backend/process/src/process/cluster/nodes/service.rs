@@ -26,8 +26,12 @@ const FATAL: [i32; 6] =
     [libc::SIGILL, libc::SIGTRAP, libc::SIGABRT, libc::SIGBUS, libc::SIGFPE, libc::SIGSEGV];
 
 /// A shell or an init reports a signal by a code above 128.
+pub(super) fn fatal_signal(status: ExitStatus) -> Option<i32> {
+    status.signal().or(status.code().map(|code| code - 128)).filter(|signal| FATAL.contains(signal))
+}
+
 pub(super) fn is_fatal(status: ExitStatus) -> bool {
-    status.signal().or(status.code().map(|code| code - 128)).is_some_and(|it| FATAL.contains(&it))
+    fatal_signal(status).is_some()
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -11,6 +11,7 @@ mod syncs;
 
 pub use power::describe_power_cut;
 
+use super::service::fatal_signal;
 use crate::process::launcher::{Launcher, Site, Start};
 use crate::process::volumes::Settings;
 use crate::process::{Sizes, Syncs, Volume, share_mounts};
@@ -28,6 +29,7 @@ use std::fs::{self, File};
 use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
+use std::process::ExitStatus;
 
 /// The index of no plan's fault. It is blamed if the interception of a sync ends a node during the boot.
 const NO_FAULT: usize = usize::MAX;
@@ -174,7 +176,12 @@ impl Disk {
 
     /// The disk fault that made the node exit, if the disk is full or failed a moment ago.
     pub fn culprit(&self) -> Option<usize> {
-        self.faults.lock().culprit()
+        self.faults.lock().culprit(None)
+    }
+
+    /// The same, unless that fault is no excuse for this status.
+    pub fn culprit_of(&self, status: Option<ExitStatus>) -> Option<usize> {
+        self.faults.lock().culprit(status.and_then(fatal_signal))
     }
 
     pub fn add_harm(&self, to: &mut BTreeMap<usize, Harm>) {
@@ -254,5 +261,23 @@ mod tests {
         };
         disk.power_on(1, start).unwrap();
         assert_eq!(disk.culprit(), None);
+    }
+
+    #[test]
+    fn a_full_disk_excuses_an_exit_or_abort_but_no_invalid_memory_access() {
+        use std::os::unix::process::ExitStatusExt;
+        let disk = Disk::default();
+        disk.inject(3, Full);
+        let excuses = |status| disk.culprit_of(Some(ExitStatus::from_raw(status))).is_some();
+        for is_container in [false, true] {
+            disk.faults.lock().holds_all = is_container;
+            assert!(excuses(1 << 8));
+            for (signal, expected) in
+                [(libc::SIGABRT, true), (libc::SIGBUS, false), (libc::SIGSEGV, is_container)]
+            {
+                let of_shell = (128 + signal) << 8;
+                assert_eq!([signal, of_shell].map(excuses), [expected; 2], "signal {signal}");
+            }
+        }
     }
 }

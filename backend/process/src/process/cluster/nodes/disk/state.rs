@@ -35,7 +35,7 @@ pub(super) struct State {
     pub(super) folder: PathBuf,
     /// The directories that are on no node's disk.
     pub(super) shared: Vec<PathBuf>,
-    /// Whether all files of the node are on this disk, whatever their paths are.
+    /// Whether all files of the node are on this disk, whatever their paths are, as those of a container are.
     pub(super) holds_all: bool,
     /// That of its volume.
     pub(super) device: Option<Arc<Device>>,
@@ -46,16 +46,24 @@ pub(super) struct State {
 }
 
 impl State {
-    pub(super) fn culprit(&self) -> Option<usize> {
+    /// The fault that excuses an exit, perhaps by a fatal signal. Any error excuses a deliberate exit or abort. An invalid
+    /// memory access is excused only where the kernel has no other way to report the error.
+    pub(super) fn culprit(&self, signal: Option<i32>) -> Option<usize> {
         // PostgreSQL waits five seconds for its processes before it ends.
         const SOON: Duration = Duration::from_secs(10);
         let refused = self.refused.filter(|(_, when)| when.elapsed() < SOON);
-        let failed = self.status().error_age.is_some_and(|age| age < SOON);
+        let status = self.status();
+        let failed = self.broken_by.filter(|_| status.error_age.is_some_and(|age| age < SOON));
         let interrupted = self.interruptible_until.is_some_and(|end| Instant::now() < end);
-        (self.troubles.full_disk())
-            .or(refused.map(|(fault, _)| fault))
-            .or(self.broken_by.filter(|_| failed))
-            .or(self.latest.filter(|_| interrupted))
+        let fault = match signal {
+            // A program can reserve the space of a mapped file, but cannot prevent an I/O error in it.
+            Some(libc::SIGBUS) => failed,
+            // A read error late in `execve` causes it. So does `abort` in the first process of a container, which ignores
+            // its own SIGABRT.
+            Some(libc::SIGSEGV) if !self.holds_all => failed.filter(|_| status.failed_reads > 0),
+            _ => self.troubles.full_disk().or(refused.map(|(fault, _)| fault)).or(failed),
+        };
+        fault.or(self.latest.filter(|_| interrupted))
     }
 
     /// Injects a fault.
