@@ -24,6 +24,7 @@ fn run(workload: &str, flags: &str) -> Ended {
     home.write("store.py", include_str!("defects/store.py"));
     home.write("leader.py", include_str!("defects/leader.py"));
     home.write("habits.py", include_str!("defects/habits.py"));
+    home.write("serial.py", include_str!("defects/serial.py"));
     home.write("front.py", include_str!("defects/front.py"));
     home.write("mirror.py", include_str!("defects/mirror.py"));
     home.write(

@@ -171,3 +171,10 @@ fn a_response_to_localhost_reaches_the_port_that_asked() {
         run(&workload, mode).code(0);
     }
 }
+
+#[test(slow, needs(Kernel, Python))]
+fn clients_that_give_up_leave_no_half_open_connections() {
+    let keys = "nodes: 1\nclients: 32\nrate: 200/s\nchecks: [recovery]\n\
+                steps: [kill: { nodes: [n1] }, start: { nodes: [n1] }, wait: 9s]";
+    run(&server("serial.py", super::TCP, keys), "--exact").code(0);
+}

@@ -160,9 +160,20 @@ fn mount_memory() -> io::Result<&'static Path> {
 /// Moves the calling thread into a new network, which has no device but loopback.
 pub(super) fn own_network() -> io::Result<Netns> {
     let network = Netns::create()?;
+    retransmit_after_close();
     let mut rtnl = Rtnl::open()?;
     rtnl.up(LOOPBACK);
     rtnl.commit().map(|()| network)
+}
+
+/// Lets a closed socket in the thread's network retransmit its data and its FIN for 100 s, as on an ordinary host.
+///
+/// By default Linux silently drops it once its timeout reaches `tcp_rto_max_ms`, which with [`SETTINGS`] takes 1.4 s. A server
+/// whose listen queue was full for that long would later accept a connection that is never used or closed.
+pub(super) fn retransmit_after_close() {
+    if fs::read_to_string("/proc/sys/net/ipv4/tcp_rto_max_ms").is_ok() {
+        let _ = fs::write("/proc/sys/net/ipv4/tcp_orphan_retries", "100");
+    }
 }
 
 fn try_link() -> io::Result<()> {

@@ -90,6 +90,9 @@ fn lay_nodes(
     };
     // All clusters share the network of the clients, so its localhost cannot lead to one of them.
     let programs = shares_localhost.then(|| lay(programs(nodes))).transpose()?;
+    if programs.is_some() {
+        super::namespaces::retransmit_after_close();
+    }
     let nodes = (0..nodes).map(Endpoint).map(lay).collect::<io::Result<_>>()?;
     Ok((Wires { nodes, tap, programs, loopbacks }, switch))
 }
