@@ -14,6 +14,9 @@ mod convergence;
 mod deadline;
 mod faults;
 mod gate;
+mod lossy;
+#[cfg(test)]
+mod recovery_tests;
 mod script;
 mod status;
 mod survey;
@@ -264,6 +267,7 @@ impl<'a> Driver<'a> {
                     .any(|check| plan.checks.contains(check)),
             });
         }
+        let workflow = workflow.map(|workflow| lossy::wrap(workflow, plan, &cluster.profile));
         Driver {
             plan,
             duration: plan.duration,

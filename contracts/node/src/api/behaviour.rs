@@ -201,6 +201,14 @@ pub trait Workflow {
         Step::Done
     }
 
+    /// Adds a message or job that was acknowledged during a pause of the drain.
+    fn add_work(&mut self, _sent: &Op) {}
+
+    /// Whether the drain no longer has to wait for this message or job.
+    fn is_finished(&self, _message: &Value) -> bool {
+        true
+    }
+
     /// Whether the drain has ended although accepted work is not done. Then it may be started again, with more time.
     fn has_pending_work(&self) -> bool {
         false

@@ -217,6 +217,14 @@ impl Workflow for Consumers {
         self.drain.take().map_or(Step::Done, |drain| self.continue_drain(turn, drain))
     }
 
+    fn add_work(&mut self, sent: &Op) {
+        self.owed.insert(sent.value.clone());
+    }
+
+    fn is_finished(&self, message: &Value) -> bool {
+        self.finished.contains(message)
+    }
+
     fn has_pending_work(&self) -> bool {
         self.owed.len() > self.doubts
     }

@@ -2,7 +2,7 @@
 
 use super::{Api, Operation, Outcome, Profile, Returns, Route, Step, Turn, Workflow};
 use crate::{Nanos, NodeId, Op, Value};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// All values have as many digits, so that a search for one in a page finds no other.
 const FIRST: u64 = 100_000;
@@ -48,6 +48,8 @@ struct Submissions {
     confirms: usize,
     submitting: BTreeMap<usize, Op>,
     drain: Option<Drain>,
+    /// The values that a drain has seen done.
+    finished: BTreeSet<Value>,
 }
 
 /// Rounds of a `confirm` for each submission that the drain has not seen done, at one node after the other.
@@ -122,10 +124,23 @@ impl Workflow for Submissions {
         }
         let Some(drain) = &mut self.drain else { return Step::Done };
         match (outcome, drain.round.pop_front_if(|_| outcome != Outcome::Waited)) {
-            (Outcome::Ok { value: Value::Bool(true), .. }, _) => drain.progress = turn.now,
+            (Outcome::Ok { value: Value::Bool(true), .. }, confirm) => {
+                drain.progress = turn.now;
+                self.finished.extend(confirm.map(|op| op.value));
+            }
             (_, confirm) => drain.undone.extend(confirm),
         }
         drain.step(turn)
+    }
+
+    fn add_work(&mut self, sent: &Op) {
+        if let Some(drain) = &mut self.drain {
+            drain.round.push_front(Op { f: SUBMIT.read.to_owned(), ..sent.clone() });
+        }
+    }
+
+    fn is_finished(&self, message: &Value) -> bool {
+        self.finished.contains(message)
     }
 
     fn has_pending_work(&self) -> bool {

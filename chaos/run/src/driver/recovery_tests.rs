@@ -1,0 +1,107 @@
+//! Runs of the driver against servers whose responses depend on the time and on their load.
+
+use super::{Booted, Command, Driver, Event};
+use chaos_check::check::{Property, Status, check, foremost};
+use chaos_client::Attempt;
+use chaos_node::{Nanos, NodeId, Op, Profile, QUEUE, Reply, SUBMIT, Value};
+use chaos_plan::facts::Recorded;
+use chaos_plan::plan::{AllowedLoss, Overtime, Plan};
+
+struct Call {
+    op: Op,
+    node: NodeId,
+    since_faults: Option<Nanos>,
+    /// The number of other requests that are under way.
+    load: usize,
+}
+
+fn plan(profile: Profile, write: &str, property: Property) -> Plan {
+    let mut plan = Plan {
+        nodes: 2,
+        read: profile.read.to_owned(),
+        checks: vec![property],
+        ..chaos_plan::testing::plan()
+    };
+    plan.baseline.operations = vec![write.to_owned(), plan.read.clone()];
+    plan.baseline.overtime = Some(Overtime { limit: Overtime::LIMIT, has_deadline: false });
+    plan
+}
+
+/// The flaw, or `Valid`.
+fn verdict(plan: &Plan, profile: Profile, mut server: impl FnMut(Call) -> Reply) -> String {
+    let booted = Booted {
+        sessions: plan.sessions(),
+        limits: chaos_plan::faults::no_limits,
+        profile,
+        can: &|_| true,
+        deduplicates: false,
+        has_slow_reads: true,
+        check_final_reads: chaos_check::check::of_final_reads,
+    };
+    let (mut driver, mut now) = (Driver::new(plan, &booted), Nanos::ZERO);
+    let (mut agenda, mut recorded) = (Vec::new(), Recorded::default());
+    driver.record_baseline(now);
+    loop {
+        match driver.command() {
+            Some(Command::Wake { at, alarm }) => agenda.push((at.max(now), Event::Alarm(alarm))),
+            Some(Command::Sleep { client, until }) => {
+                agenda.push((until, Event::Attempt { client, attempt: Attempt::Elapsed }));
+            }
+            Some(Command::Send { client, node, request, .. }) => {
+                let load = agenda
+                    .iter()
+                    .filter(|(_, event)| matches!(event, Event::Attempt { .. }))
+                    .count();
+                let since_faults = driver.phases.healed.map(|healed| now - healed);
+                let attempt =
+                    Attempt::Answered(server(Call { op: request.op, node, since_faults, load }));
+                agenda.push((now + Nanos::from_millis(1), Event::Attempt { client, attempt }));
+            }
+            Some(Command::Record(node, payload)) => recorded.record(now, node, *payload),
+            Some(_) => {}
+            None if driver.is_over(now) => break,
+            None if driver.is_idle() => driver.start(now),
+            None => {
+                agenda.sort_by_key(|(at, _)| *at);
+                let event;
+                (now, event) = agenda.remove(0);
+                driver.on(now, event);
+            }
+        }
+    }
+    recorded.execution = driver.finish(now);
+    let outcomes = check(plan, &recorded, &chaos_checker::Budget::default());
+    foremost(&outcomes)
+        .map_or_else(|| format!("{:?}", Status::of(&outcomes)), |found| found.flaw.clone())
+}
+
+#[test]
+fn a_lossy_queue_gets_new_messages_until_one_arrives() {
+    for (profile, write, property, flaw) in [
+        (SUBMIT, "submit", Property::CONFIRMATION, "never-confirmed"),
+        (QUEUE, "enqueue", Property::QUEUE_DELIVERY, "message-lost"),
+    ] {
+        let plan =
+            Plan { allowed_loss: Some(AllowedLoss::Messages), ..plan(profile, write, property) };
+        for (deaf_for, expected) in [(0, "Valid"), (1, "Valid"), (100, "Valid"), (9999, flaw)] {
+            let (mut messages, mut sent) = (Vec::<Op>::new(), 0);
+            let found = verdict(&plan, profile, |Call { op, since_faults, .. }| {
+                sent += usize::from(op.f == write);
+                if op.f == write
+                    && since_faults.is_none_or(|time| time >= Nanos::from_secs(deaf_for))
+                {
+                    messages.push(op.clone());
+                }
+                Reply::Ok(match op.f.as_str() {
+                    "confirm" => Value::Bool(messages.iter().any(|kept| kept.value == op.value)),
+                    "dequeue" => messages
+                        .pop_if(|kept| kept.key == op.key)
+                        .map_or(Value::Nil, |kept| kept.value),
+                    _ => Value::Nil,
+                })
+            });
+            assert_eq!(found, expected, "{write}, {deaf_for} s");
+            assert!(sent < 150, "{sent}");
+        }
+    }
+}
