@@ -3,12 +3,16 @@
 use super::Workload;
 use super::script::Numbers;
 use chaos_check::check::PropertyExt;
-use chaos_node::behaviour::Api;
+use chaos_node::behaviour::{Api, is_idempotent};
 use chaos_node::{Nanos, NodeId, Operation, Rng, is_compare_and_set};
+use chaos_plan::plan::server::ClientRules;
 use chaos_plan::plan::{Baseline, Plan, Property, Silence};
 
 /// The most values that one operation writes: those of a transaction.
 pub const VALUES_PER_OPERATION: u64 = 4;
+
+/// The most concurrent reads of a baseline.
+const CONCURRENCY: u8 = 8;
 
 pub(super) fn of(plan: &Plan, workload: &Workload) -> Baseline {
     let startup = workload.startup.unwrap_or_default();
@@ -53,6 +57,7 @@ pub(super) fn of(plan: &Plan, workload: &Workload) -> Baseline {
             Vec::new()
         },
         operations: if compares { operations(workload, plan.seed) } else { Vec::new() },
+        concurrency: if compares { concurrency(plan, workload) } else { None },
         values_above: (Numbers::of(&workload.script).highest()
             + planned as u64 * VALUES_PER_OPERATION
             + 1)
@@ -63,6 +68,18 @@ pub(super) fn of(plan: &Plan, workload: &Workload) -> Baseline {
         overtime,
         ends_at_violation,
     }
+}
+
+/// None if reads have an effect, if each would need a process of its own, or if the workload asks for a single client.
+fn concurrency(plan: &Plan, workload: &Workload) -> Option<u8> {
+    let is_cheap = match &plan.target.server.as_ref()?.client {
+        ClientRules::Http(rules) => rules.command.is_empty(),
+        ClientRules::Redis => true,
+        ClientRules::None | ClientRules::Program(_) | ClientRules::Maelstrom => false,
+    };
+    let is_serial = !workload.has_default_clients && workload.choices.clients == [1];
+    let is_possible = is_cheap && !is_serial && is_idempotent(&workload.profile, &plan.read);
+    (is_possible && workload.sampling.has_concurrent_baseline()).then_some(CONCURRENCY)
 }
 
 /// Half of the drills pause or isolate their victims, if the workload has that fault. Silence takes longer to notice

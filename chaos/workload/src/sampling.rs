@@ -78,6 +78,10 @@ impl Sampling {
         self >= Sampling::V5
     }
 
+    pub(super) fn has_concurrent_baseline(self) -> bool {
+        self >= Sampling::V6
+    }
+
     /// Whether faults only wait for events that the user's server can report.
     pub(super) fn awaits_possible_events(self) -> bool {
         self >= Sampling::V5

@@ -42,7 +42,7 @@ impl fmt::Display for Title {
 }
 
 /// The headlines of flaws that do not read well as words.
-const HEADLINES: [(&str, &str); 15] = [
+const HEADLINES: [(&str, &str); 16] = [
     ("never-confirmed", "Acknowledged work is never done"),
     ("confirmed-then-undone", "Confirmed work is lost"),
     ("id-reused", "An id is issued twice"),
@@ -51,6 +51,7 @@ const HEADLINES: [(&str, &str); 15] = [
     ("majority-did-not-serve", "A majority does not serve"),
     ("stopped-working", "An operation keeps failing"),
     ("stopped-responding", "A node no longer responds"),
+    ("lost-concurrency", "Concurrent requests keep failing"),
     ("stays-stale", "A node no longer sees new writes"),
     ("delivered-twice", "Duplicate delivery"),
     ("message-forgotten", "A node forgets what it has promised"),

@@ -143,6 +143,9 @@ fn compared(run: &RecordedRun<'_>, healed: Nanos) -> Option<Verdict> {
     let (flaw, before) = match probe {
         Probe::Succeeds(f) => ("stopped-working", format!("`{f}` succeeded at {node}")),
         Probe::ShowsWrites => ("stays-stale", format!("new writes became visible at {node}")),
+        Probe::Concurrent(reads) => {
+            ("lost-concurrency", format!("{reads} concurrent reads succeeded at {node}"))
+        }
         _ => ("stopped-responding", format!("{node} responded")),
     };
     let (waited, reason) = (At(traced.time.saturating_sub(healed)), shortened(reason, 300));

@@ -17,6 +17,9 @@ pub struct Baseline {
     pub operations: Vec<String>,
     /// They write numbers above this one, which no client of the plan reaches.
     pub values_above: u64,
+    /// If there are operations, the most reads that are then tried at once.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub concurrency: Option<u8>,
     /// If chaos has added keys, the number of the workload's own. The cluster has recovered when those are read, and
     /// each further read gets the time to recover anew.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -2,8 +2,9 @@
 //!
 //! The reader first reads the initial state of each key, and then [surveys](super::survey) the nodes. A survey is in
 //! the history if reads follow that could see its writes. So the one after the faults is left out unless a drill or a
-//! drain follows, and the final reads stay the last operations.
+//! drain follows, and the final reads stay the last operations. [Bursts](super::bursts) follow each survey.
 
+use super::bursts::{Bursts, Next};
 use super::survey::Survey;
 use super::wait::Excused;
 use super::{Alarm, Command, Driver, Pace, Phase};
@@ -115,8 +116,43 @@ impl Driver<'_> {
                 survey.wait_until(last);
             }
         }
-        match (self.survey.as_mut().and_then(|survey| survey.next(self.now)), self.phase) {
-            (Some((at, trial)), _) => self.assign(at, trial),
+        match self.survey.as_mut().and_then(|survey| survey.next(self.now)) {
+            Some((at, trial)) => self.assign(at, trial),
+            None => self.begin_bursts(),
+        }
+    }
+
+    fn begin_bursts(&mut self) {
+        if let Some(survey) = &mut self.survey {
+            let nodes = survey.readable_nodes();
+            self.bursts = match self.phase {
+                Phase::Baseline => Bursts::new(self.plan, &self.profile, self.sessions, nodes),
+                _ if survey.is_restored() => {
+                    self.bursts.take().and_then(|bursts| bursts.repeat(self.now, &nodes))
+                }
+                _ => None,
+            };
+        }
+        if self.bursts.is_some() {
+            // A server may serve one connection at a time.
+            self.commands.push_back(Command::Disconnect { client: self.reader() });
+        }
+        self.continue_bursts();
+    }
+
+    /// Sends the next burst once the last one is over, or ends the phase.
+    pub(super) fn continue_bursts(&mut self) {
+        let next = match self.phase {
+            _ if self.bursts.as_ref().is_some_and(Bursts::is_under_way) => return,
+            Phase::Comparison { deadline } => {
+                let last = self.wait(deadline).last() + self.grace();
+                self.bursts.as_mut().and_then(|bursts| bursts.compare(self.now, last))
+            }
+            _ => self.bursts.as_mut().and_then(|bursts| bursts.measure(self.now)),
+        };
+        match (next, self.phase) {
+            (Some(Next::Send(requests)), _) => self.commands.extend(requests),
+            (Some(Next::Wait(until)), _) => self.wake(until, Alarm::Burst),
             (None, Phase::Comparison { deadline }) => self.end_comparison(deadline),
             (None, _) => self.end_baseline(),
         }
@@ -140,9 +176,12 @@ impl Driver<'_> {
     }
 
     fn end_comparison(&mut self, deadline: Nanos) {
-        let Some(samples) = self.survey.take().map(|survey| survey.samples(self.now)) else {
+        let Some(mut samples) = self.survey.take().map(|survey| survey.samples(self.now)) else {
             return;
         };
+        if let Some(bursts) = self.bursts.take() {
+            bursts.add_to(&mut samples);
+        }
         let is_required = |it: &&Sample| matches!(it.probe, Probe::Succeeds(_)) && it.works();
         let operations = samples.before.iter().filter(is_required).count() as u64;
         let loss = samples.lost().first().map(|it| Loss {
@@ -161,5 +200,6 @@ impl Driver<'_> {
         );
         self.set_reads(Vec::new());
         self.recovered(deadline, 0);
+        self.end_wait_for_clients();
     }
 }

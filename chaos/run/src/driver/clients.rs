@@ -322,6 +322,11 @@ impl<'a> Driver<'a> {
             true => self.continue_baseline(succeeded),
             false => self.advance(index, succeeded),
         }
+        self.end_wait_for_clients();
+    }
+
+    /// Ends a phase that waits for all clients, if they are done.
+    pub(super) fn end_wait_for_clients(&mut self) {
         match self.phase {
             Phase::Quiescing if self.clients.iter().all(Client::is_done) => self.compare(),
             Phase::Stragglers { .. } if self.clients.iter().all(Client::is_done) => {

@@ -9,6 +9,7 @@
 //! and bytes. It may give the driver only the head of a plan, and [the rest](Driver::extend) in time.
 
 mod baseline;
+mod bursts;
 mod clients;
 mod convergence;
 mod deadline;
@@ -26,6 +27,7 @@ mod understanding;
 mod wait;
 
 use crate::nemesis::{LogStep, Nemesis, Script};
+use bursts::Bursts;
 use chaos_checker::EventType;
 use chaos_checker::transactions::Level;
 use chaos_client::{Attempt, Recorder, Sessions};
@@ -90,6 +92,8 @@ pub enum Alarm {
     Nemesis,
     Script,
     Heal,
+    /// The next concurrent reads.
+    Burst,
 }
 
 /// What the backend must do.
@@ -200,6 +204,7 @@ pub struct Driver<'a> {
     clients: Vec<Client<'a>>,
     /// Until it was repeated after the faults.
     survey: Option<Survey<'a>>,
+    bursts: Option<Bursts<'a>>,
     response: Response,
     understanding: Understanding,
     gate: Gate,
@@ -292,6 +297,7 @@ impl<'a> Driver<'a> {
             workflow: catch_up(plan).or(workflow),
             clients: all.zip(0..).map(client).collect(),
             survey: None,
+            bursts: None,
             response: Response::default(),
             understanding: Understanding::default(),
             gate: Gate::default(),
@@ -365,6 +371,20 @@ impl<'a> Driver<'a> {
             Event::Alarm(Alarm::Heal) if self.phase != Phase::Faults => {}
             Event::Alarm(Alarm::Heal) => self.heal(),
             Event::LoadEnded => self.end_early(),
+            Event::Alarm(Alarm::Burst) => self.continue_bursts(),
+            Event::Attempt { client, attempt }
+                if let Some(bursts) = &mut self.bursts
+                    && bursts.has(client) =>
+            {
+                self.commands.push_back(bursts.attempted(now, client, attempt));
+                self.continue_bursts();
+            }
+            Event::Status { client, status }
+                if let Some(bursts) = &mut self.bursts
+                    && bursts.has(client) =>
+            {
+                bursts.set_status(client, status);
+            }
             Event::Attempt { client, attempt } => {
                 let attempt = self.understand(client, attempt);
                 let is_response = matches!(attempt, Attempt::Answered(Reply::Fail(_)));

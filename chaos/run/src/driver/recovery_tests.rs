@@ -3,7 +3,7 @@
 use super::{Booted, Command, Driver, Event};
 use chaos_check::check::{Property, Status, check, foremost};
 use chaos_client::Attempt;
-use chaos_node::{Nanos, NodeId, Op, Profile, QUEUE, Reply, SUBMIT, Value};
+use chaos_node::{KEY_VALUE, Nanos, NodeId, Op, Profile, QUEUE, Reply, Rng, SUBMIT, Value};
 use chaos_plan::facts::Recorded;
 use chaos_plan::plan::{AllowedLoss, Overtime, Plan};
 
@@ -81,8 +81,9 @@ fn a_lossy_queue_gets_new_messages_until_one_arrives() {
         (SUBMIT, "submit", Property::CONFIRMATION, "never-confirmed"),
         (QUEUE, "enqueue", Property::QUEUE_DELIVERY, "message-lost"),
     ] {
-        let plan =
+        let mut plan =
             Plan { allowed_loss: Some(AllowedLoss::Messages), ..plan(profile, write, property) };
+        plan.baseline.concurrency = (write == "submit").then_some(8);
         for (deaf_for, expected) in [(0, "Valid"), (1, "Valid"), (100, "Valid"), (9999, flaw)] {
             let (mut messages, mut sent) = (Vec::<Op>::new(), 0);
             let found = verdict(&plan, profile, |Call { op, since_faults, .. }| {
@@ -104,4 +105,85 @@ fn a_lossy_queue_gets_new_messages_until_one_arrives() {
             assert!(sent < 150, "{sent}");
         }
     }
+}
+
+fn concurrent() -> Plan {
+    let mut plan = plan(KEY_VALUE, "put", Property::RECOVERY);
+    plan.baseline.concurrency = Some(8);
+    plan
+}
+
+fn admitting(plan: &Plan, mut admits: impl FnMut(Call) -> bool) -> String {
+    verdict(plan, KEY_VALUE, |call| {
+        if admits(call) { Reply::Ok(Value::Nil) } else { Reply::Fail("busy".to_owned()) }
+    })
+}
+
+fn pool(before: usize, after: usize) -> impl Fn(Call) -> bool {
+    move |call| {
+        call.load
+            < if call.since_faults.is_some() && call.node == NodeId(2) { after } else { before }
+    }
+}
+
+#[test]
+fn a_pool_must_serve_as_many_requests_as_before_the_faults() {
+    for size in 1..10 {
+        assert_eq!(admitting(&concurrent(), pool(size, size)), "Valid", "{size}");
+    }
+    for (before, after) in [(8, 7), (100, 1), (5, 3), (2, 1)] {
+        assert_eq!(admitting(&concurrent(), pool(before, after)), "lost-concurrency", "{before}");
+    }
+}
+
+#[test]
+fn older_plans_and_declared_refusals_demand_no_concurrency() {
+    let older = plan(KEY_VALUE, "put", Property::RECOVERY);
+    assert_eq!(older.fingerprint(), concurrent().fingerprint());
+    assert_eq!(admitting(&older, pool(8, 1)), "Valid");
+    let refusals = serde_json::from_str(r#"{ "busy": "transient" }"#).unwrap();
+    assert_eq!(admitting(&Plan { refusals, ..concurrent() }, pool(8, 1)), "Valid");
+}
+
+#[test]
+fn a_pool_may_warm_up_until_the_deadline() {
+    let warms_up = |call: Call| {
+        call.load == 0 || call.since_faults.is_none_or(|time| time > Nanos::from_secs(300))
+    };
+    let mut plan = concurrent();
+    assert_eq!(admitting(&plan, warms_up), "Valid");
+    plan.baseline.overtime = None;
+    assert_eq!(admitting(&plan, warms_up), "lost-concurrency");
+}
+
+#[test]
+fn another_node_may_serve_the_concurrent_requests() {
+    let leads = |call: Call| call.node.0 == 1 + u16::from(call.since_faults.is_some());
+    let found = verdict(&concurrent(), KEY_VALUE, |call| {
+        if leads(call) { Reply::Ok(Value::Nil) } else { Reply::Redirect(None) }
+    });
+    assert_eq!(found, "Valid");
+}
+
+#[test]
+fn random_conflicts_are_no_loss_of_concurrency() {
+    for seed in 0..500 {
+        let mut rng = Rng::new(seed);
+        let admits = |call: Call| call.load == 0 || rng.below(100) > seed % 100;
+        assert_eq!(admitting(&concurrent(), admits), "Valid", "seed {seed}");
+    }
+}
+
+#[test]
+fn a_rate_limiter_gets_the_time_to_refill() {
+    let (mut used, interval) = (Nanos::ZERO, Nanos::from_secs(5));
+    let admits = |call: Call| match call.since_faults {
+        Some(time) if call.load > 0 => {
+            let has_token = used + interval <= time;
+            used += interval * u64::from(has_token);
+            has_token
+        }
+        _ => true,
+    };
+    assert_eq!(admitting(&concurrent(), admits), "Valid");
 }

@@ -155,7 +155,7 @@ impl<'a> Survey<'a> {
         self.baseline.iter().all(is_settled) || waited > SILENCE + self.plan.settle
     }
 
-    fn is_restored(&mut self) -> bool {
+    pub(super) fn is_restored(&mut self) -> bool {
         let Round { pass, restored, .. } = &mut self.round;
         for (probe, before) in &self.baseline {
             if lost(before, &pass[probe]).is_empty() {
@@ -170,7 +170,8 @@ impl<'a> Survey<'a> {
         let has_responded = response.has_arrived;
         let Some((node, operation)) = self.round.queue.pop_front() else { return };
         let reason = done.setback.as_ref().or(done.error.as_ref()).cloned().unwrap_or_default();
-        let refusal = self.declared_refusal(done, response.status).map(|kind| (operation.f, kind));
+        let refusal =
+            declared_refusal(self.plan, done, response.status).map(|kind| (operation.f, kind));
         self.of_followers.extend(refusal.clone().filter(|_| self.round.deadline.is_none()));
         let is_ok = done.kind == EventType::Ok;
         let Round { pass, written, sums, queue, was_refused, .. } = &mut self.round;
@@ -217,20 +218,11 @@ impl<'a> Survey<'a> {
         }
     }
 
-    /// The status or the pattern by which the workload declares a refusal. A server that has sold its stock refuses
-    /// orders, and works.
-    fn declared_refusal(&self, done: &Completion, status: Option<u16>) -> Option<String> {
-        let reason = done
-            .error
-            .as_ref()
-            .filter(|_| done.kind == EventType::Fail && done.setback.is_none())?;
-        let rules = self.plan.target.server.as_ref().and_then(|server| server.http());
-        let mut statuses = rules.into_iter().flat_map(HttpRules::client_errors);
-        let status = statuses.find(|it| Some(*it) == status);
-        status.map(|status| status.to_string()).or_else(|| {
-            let patterns = self.plan.refusals.patterns(&self.plan.model).ok()?;
-            Some(patterns.iter().find(|(pattern, _)| pattern.is_match(reason))?.0.to_string())
-        })
+    /// The nodes at which a read of the last pass has succeeded.
+    pub(super) fn readable_nodes(&self) -> BTreeSet<NodeId> {
+        let reads =
+            self.round.pass.get(&Probe::Succeeds(self.plan.read.clone())).into_iter().flatten();
+        reads.filter(|sample| sample.works()).map(|sample| sample.node).collect()
     }
 
     /// What works at a node before the faults, for its log.
@@ -259,6 +251,24 @@ impl<'a> Survey<'a> {
             unfinished: BTreeSet::new(),
         }
     }
+}
+
+/// The status or the pattern by which the workload declares a refusal. A server that has sold its stock refuses
+/// orders, and works.
+pub(super) fn declared_refusal(
+    plan: &Plan,
+    done: &Completion,
+    status: Option<u16>,
+) -> Option<String> {
+    let reason =
+        done.error.as_ref().filter(|_| done.kind == EventType::Fail && done.setback.is_none())?;
+    let rules = plan.target.server.as_ref().and_then(|server| server.http());
+    let mut statuses = rules.into_iter().flat_map(HttpRules::client_errors);
+    let status = statuses.find(|it| Some(*it) == status);
+    status.map(|status| status.to_string()).or_else(|| {
+        let patterns = plan.refusals.patterns(&plan.model).ok()?;
+        Some(patterns.iter().find(|(pattern, _)| pattern.is_match(reason))?.0.to_string())
+    })
 }
 
 fn successes(pass: &Pass, probe: &Probe) -> usize {

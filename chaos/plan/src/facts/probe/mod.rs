@@ -22,6 +22,8 @@ pub enum Probe {
     Succeeds(String),
     /// Its reads return new writes.
     ShowsWrites,
+    /// This number of concurrent reads all succeed.
+    Concurrent(u8),
     /// The container runs without a restart loop, or is a finished job.
     Runs,
     Port(u16),
@@ -90,6 +92,7 @@ pub fn lost<'a>(before: &[Sample], after: &'a [Sample]) -> Vec<&'a Sample> {
             Probe::Responds
             | Probe::Succeeds(_)
             | Probe::ShowsWrites
+            | Probe::Concurrent(_)
             | Probe::Port(_)
             | Probe::Traffic => in_cluster,
             // A script may have gone on to its next program.

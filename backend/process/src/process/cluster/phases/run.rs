@@ -189,7 +189,8 @@ async fn connect(
             (client, Box::new(transport))
         });
     }
-    let mut transports = Vec::from_iter((0..plan.client_numbers().count()).map(|_| None));
+    let clients = plan.client_numbers().count() + plan.baseline.concurrency.map_or(0, u64::from);
+    let mut transports = Vec::from_iter((0..clients).map(|_| None));
     for (client, transport) in
         cluster.until(starting.join_all(), |_| false).await?.into_iter().flatten()
     {
@@ -520,7 +521,7 @@ impl Run<'_, '_> {
         }
     }
 
-    /// The clients of a script come without one.
+    /// The clients of a script and of concurrent reads come without one.
     fn take_transport(&mut self, client: usize) -> Box<Transport> {
         let Context { site, launcher, .. } = &self.cluster.context;
         self.transports[client].take().unwrap_or_else(|| {
