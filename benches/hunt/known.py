@@ -34,6 +34,7 @@ group.add_argument("--arm", choices=list(generic.ARMS), action="append", help="`
 group.add_argument("--half", choices=["design", "held-out"], help="only this half of the bugs")
 group.add_argument("--cheap", action="store_true", help="only the cheap subset of the design half")
 group.add_argument("--scale", type=float, default=1.0, help="multiply each bug's CPU time by this")
+group.add_argument("--seconds", type=int, help="give each bug this CPU time instead of its own")
 group.add_argument("--table", action="store_true", help="run nothing, and print the results in --out, of whichever builds")
 group.add_argument("--baseline", type=Path, metavar="DIR", help="also print the results in this --out of another build")
 
@@ -58,6 +59,8 @@ def choose(files: list[Path], wanted: list[str]) -> list[tuple[Path, dict[str, B
 def run_generic(options: argparse.Namespace) -> int:
     if not 0 < options.scale < math.inf:
         parser.error(f"--scale must be a positive number, not `{options.scale}`")
+    if options.seconds is not None and options.seconds <= 0:
+        parser.error(f"--seconds must be a positive number, not `{options.seconds}`")
     if options.baseline and not (options.baseline / "generic").is_dir():
         parser.error(f"`{options.baseline}` has no results: --baseline takes the --out of an earlier command")
     bugs: dict[str, Bug] = {}
@@ -70,6 +73,7 @@ def run_generic(options: argparse.Namespace) -> int:
                 parser.error(f"{file}: `{name}` has no control, so any failure would count: give it `signature` or `fixed`")
             if name in bugs:
                 parser.error(f"{file}: `{name}` is in another list too, and both would share their results: rename it")
+            bug.seconds = options.seconds or bug.seconds
             bugs[name] = bug
     if not bugs:
         parser.error("no bug is selected: check --half and --cheap; behaviour by design is always left out")
@@ -83,8 +87,8 @@ def run_generic(options: argparse.Namespace) -> int:
 
 def run_aimed(options: argparse.Namespace) -> int:
     seed, *more_seeds = options.seed or [1]
-    if more_seeds or options.arm or options.half or options.cheap or options.table or options.baseline or options.scale != 1:
-        parser.error("--arm, --half, --cheap, --scale, --table, --baseline and several seeds need --generic")
+    if more_seeds or options.arm or options.half or options.cheap or options.table or options.baseline or options.seconds or options.scale != 1:
+        parser.error("--arm, --half, --cheap, --scale, --seconds, --table, --baseline and several seeds need --generic")
     settings = aimed.Options(find_program(options.chaos), options.out, seed, options.shrink, options.minimize)
     return aimed.tables(settings, choose(options.bugs or LISTS, options.names))
 

@@ -108,10 +108,7 @@ impl Campaign {
         let (mut recalled, known) = (BTreeMap::new(), &Executions::default());
         if let Some((journal, _)) = self.resumed.take() {
             for run in journal.runs().unavailable()? {
-                if !run.feedback.is_empty()
-                    || !run.progress.is_empty()
-                    || (self.spec.options.world.exact && !run.failures.is_empty())
-                {
+                if run.progress.generator.is_some() {
                     recalled.insert(self.spec.start.turn(&run.workload, run.seed), run.clone());
                 }
                 results.recalled(run);

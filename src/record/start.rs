@@ -136,7 +136,7 @@ pub struct WorkloadStart {
     /// Whether it is one test command.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub test: bool,
-    /// The number of runs in its sweep, and how many runs of the campaign complete it.
+    /// The number of situations in its sweep. Only earlier releases have set the second number.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sweep: Option<(u64, u64)>,
     /// What was known about it before its first run.

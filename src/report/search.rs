@@ -3,7 +3,6 @@
 use super::words;
 use crate::record::CampaignEnd;
 use chaos::check::Reactions;
-use std::collections::BTreeSet;
 
 pub(super) fn reactions(end: &CampaignEnd) -> Reactions {
     let mut sum = Reactions::default();
@@ -32,20 +31,12 @@ pub(super) fn caused(end: &CampaignEnd) -> Option<String> {
 
 /// How much of the sweeps was run, if there are any.
 pub(super) fn sweep(end: &CampaignEnd) -> Option<String> {
-    let lengths = || end.start.workloads.iter().filter_map(|it| it.sweep);
-    let parts = end.start.workloads.iter().filter_map(|it| end.runs.part(&it.name));
-    let (mut enough, all) =
-        (lengths().map(|it| it.1).max()?, lengths().map(|it| it.0).sum::<u64>());
-    // A saved failure with the seed of a step delays the rest.
-    let saved =
-        end.start.regressions.iter().map(|it| it.regression.seed.wrapping_sub(end.start.seed));
-    for number in saved.collect::<BTreeSet<_>>() {
-        enough += u64::from((1..enough).contains(&number));
-    }
-    let done = parts.clone().map(|part| part.swept).sum::<u64>().min(all);
-    let needs_more = done < all && parts.clone().any(|part| part.tally.runs() < enough);
-    let advice = if needs_more { format!("; `-n {enough}` completes it") } else { String::new() };
-    Some(format!("{done} of {}{advice}", words::count(all, "single outage")))
+    let workloads = || end.start.workloads.iter();
+    let all =
+        workloads().filter_map(|workload| Some(workload.sweep?.0)).reduce(u64::saturating_add)?;
+    let parts = workloads().filter_map(|workload| end.runs.part(&workload.name));
+    let done = parts.map(|part| part.swept).sum::<u64>().min(all);
+    Some(format!("{done} of {}", words::count(all, "single outage")))
 }
 
 /// For each feature the number of the run that reached it first, in order, and the number of the last run.

@@ -1,7 +1,7 @@
 //! Faults that wait for the reaction of a user's server.
 
 use crate::cli_support::{Ended, Home};
-use chaos::search::{Search, Slot};
+use chaos::search::{Scope, Search, Slot};
 use chaos::workload::load;
 use chaos::world::WorldKind;
 use std::collections::BTreeSet;
@@ -66,14 +66,13 @@ fn the_sweep_resets_the_connections_of_a_dependency_unless_the_workload_excludes
         let roles = format!("[{{ name: app, run: sh }}, {{ name: store, run: sh, {store} }}]");
         let text = format!("target: {{ leader: leads, roles: {roles} }}\n{keys}");
         let workload = load("w", &text, &chaos_cli::targets::builtin()).unwrap();
-        let mut search = Search::new(&workload, WorldKind::Processes);
-        let plans =
-            (0..20).filter_map(|seed| search.propose(Slot { number: seed, index: seed, seed }));
+        let mut search = Search::new(&workload, WorldKind::Processes, Scope::WHOLE);
+        let plans = (0..60).filter_map(|seed| search.propose(Slot { index: seed, seed }));
         let faults =
             plans.flat_map(|plan| plan.faults).filter(|planned| planned.fault.kind() == "reset");
         faults.map(|planned| planned.lasts.as_millis() / 1000).collect::<BTreeSet<_>>()
     };
-    assert_eq!(resets("", ""), [2, 12].into());
+    assert_eq!(resets("", ""), [1, 12].into());
     assert!(resets("faults: [kill]", "").is_empty());
     assert!(resets("", "faults: [kill: {}]").is_empty());
 }

@@ -59,6 +59,23 @@ fn an_automatic_campaign_ends_with_its_list_also_after_a_resume() {
     assert_eq!(runs(), whole);
 }
 
+#[test(slow, needs(Kernel, Python))]
+fn the_number_of_writes_grows_until_a_store_loses_data() {
+    let home = store("forgets", "max_value_size: 0B");
+    let workload = fs::read_to_string(home.path().join("w.yaml")).unwrap();
+    home.write("w.yaml", &workload.replace("rate: 10/s", ""));
+    let short = run(&home, "-n 3").code(0);
+    assert!(short.out.contains("note[amounts-tried]"), "{short}");
+    let found = run(&home, "-n auto --fail-fast --no-shrink -j 1").code(1);
+    assert!(found.out.contains("kill after 12800 writes"), "{found}");
+}
+
+#[test(slow, needs(Kernel, Python))]
+fn a_restart_precedes_the_first_write() {
+    let found = run(&store("fresh", ""), "-n auto --fail-fast -j 1").code(1);
+    assert!(found.out.contains("kill before the first write"), "{found}");
+}
+
 #[test]
 fn auto_names_a_flag_that_needs_a_number() {
     let ended =

@@ -46,7 +46,6 @@ impl Reader<'_> {
                 feature: Feature::Point(class.to_owned().try_into().ok()?),
                 node: NodeId(number(node)?.try_into().ok()?),
                 occurrence: number(occurrence)?.try_into().ok()?,
-                previous: None,
                 at: Nanos(number(at)?),
                 count: number(count)?,
             }),

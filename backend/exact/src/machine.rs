@@ -281,8 +281,8 @@ impl Machine {
         self.boot_work = self.work;
     }
 
-    pub(super) fn work(&self) -> Work {
-        self.work.since(self.boot_work)
+    pub(super) fn work(&self, includes_boot: bool) -> Work {
+        if includes_boot { self.work } else { self.work.since(self.boot_work) }
     }
 
     pub(super) fn take_history(&mut self) -> Vec<Recorded> {

@@ -38,6 +38,8 @@ class Result:
     inconclusive: int = 0
     # For each run that violates the bug's property but does not count, the reason.
     rejected: list[str] = field(default_factory=list)
+    # The CPU seconds at the end of each run. The journal says what each has tried.
+    ends: list[float] = field(default_factory=list)
 
 
 def generic_workload(bug: Bug) -> str:
@@ -96,6 +98,7 @@ class Trial:
         with campaign(command, self.folder, budget) as runs:
             for run in runs:
                 result.runs += 1
+                result.ends.append(run.cpu_seconds)
                 result.inconclusive += run.entry["status"] == "unknown"
                 served |= has_served(run.entry)
                 if all(it["property"] != self.bug.violates for it in violations(run.entry["outcomes"])):

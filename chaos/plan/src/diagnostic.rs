@@ -517,6 +517,11 @@ diagnostics! {
     => ("tried {tried} of {total} situations{}{}", if examples.is_empty() { "" } else { "; no run reached the others, such as " }, examples.join("; ")),
     fix: "Other seeds and longer campaigns try other timings, and may find more";
 
+    /// The largest amounts in a run with a verdict. A bug beyond them would have gone unnoticed.
+    Note "amounts-tried" AmountsTried { writes: u64, outage: Nanos, idle: Nanos }
+    => ("runs had up to {}, an outage of {}, and {} of idleness", count(*writes, "write"), span(*outage), span(*idle)),
+    fix: "Amounts grow with the campaign, and a large `-n` or `--budget` goes beyond those of `-n auto`";
+
     /// Keys of the workload, the mode or the program keep the search from trying some situations.
     Note "search-limited" SearchLimited { limits: Vec<String> }
     => ("{}", limits.join("; ")),

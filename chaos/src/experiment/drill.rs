@@ -8,6 +8,7 @@
 //! with a drill that kills those victims.
 
 use super::lab::{Lab, Purpose};
+use super::spent::Probe;
 use super::vary::on_behalf_of;
 use crate::check::control::without_faults;
 use crate::check::{self, Property, Status, absent, with_run};
@@ -44,15 +45,21 @@ struct Drill {
 pub(super) async fn probe(lab: &Lab, run: &Case) -> Option<String> {
     let drill = drill(lab, run)?;
     let is_minority = drill.victims.len() <= NodeSpec::Minority.count(drill.replicas).into();
-    if run.plan.target.is_election() {
-        return replace_leader(lab, drill, is_minority).await.break_value().flatten();
-    }
+    let repetition = if is_minority { ending_with(run, &drill) } else { None };
+    let probe = Probe::Drill {
+        victims: drill.plan.drill.clone(),
+        silence: drill.plan.baseline.silence,
+        repetition: repetition.as_ref().map(|plan| plan.drill.clone()),
+    };
+    let (began, mut is_repeated) = (lab.begin_probe(&probe)?, false);
     let is_promised = is_minority
         && drill.victims[0].0 <= run.plan.serving()
         && run.plan.checks.contains(&Property::AVAILABILITY);
     let has_control = !is_promised && drill.plan.baseline.silence.is_some();
     let trials = async {
-        if is_promised {
+        if run.plan.target.is_election() {
+            return replace_leader(lab, drill, is_minority).await;
+        } else if is_promised {
             silence(lab, drill.plan.clone()).await?;
         } else if has_control {
             control(lab, &drill, &drill.plan.drill).await?;
@@ -60,15 +67,21 @@ pub(super) async fn probe(lab: &Lab, run: &Case) -> Option<String> {
             plan.baseline.survives_death = true;
             silence(lab, plan).await?;
         }
-        if is_minority && let Some(repetition) = ending_with(run, &drill) {
+        if let Some(repetition) = repetition {
             if !has_control || repetition.drill != drill.plan.drill {
                 control(lab, &drill, &repetition.drill).await?;
             }
+            is_repeated = true;
             execute(lab, repetition).await?;
         }
         Continue(())
     };
-    trials.await.break_value().flatten()
+    let doubt = trials.await.break_value().flatten();
+    // A repetition says nothing about other runs.
+    if doubt.is_none() && !is_repeated {
+        lab.end_probe(probe, began);
+    }
+    doubt
 }
 
 /// Trials go on while they pass. One that is inconclusive ends them with its reason.

@@ -1,6 +1,7 @@
 //! The two sides of an experiment: its function asks a [`Lab`] for trials, and a scheduler drives the [`Experiment`].
 
 use super::jobs::Watch;
+use super::spent::{Probe, Spent};
 use super::verification::Milestone;
 use crate::check::{Property, Status};
 use crate::finding::{Case, Id};
@@ -204,6 +205,8 @@ struct State {
     milestones: Vec<Milestone>,
     /// The symptoms so far, each with whether an accepted finding could explain it.
     seen: BTreeSet<(String, bool)>,
+    spent: Spent,
+    skipped: Vec<Probe>,
     is_stopped: bool,
     is_unfinished: bool,
 }
@@ -220,6 +223,26 @@ struct Queue {
 impl Lab {
     fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Takes the run that its trials follow, and the probes that they leave out.
+    pub fn begin(&self, run: &Case, skipped: Vec<Probe>) {
+        self.state().spent.add(Purpose::Run, &run.execution);
+        self.state().skipped = skipped;
+    }
+
+    pub fn spent(&self) -> Spent {
+        self.state().spent.clone()
+    }
+
+    /// The cost so far, unless this probe is left out.
+    pub(super) fn begin_probe(&self, probe: &Probe) -> Option<u64> {
+        let state = self.state();
+        (!state.skipped.contains(probe)).then_some(state.spent.cost)
+    }
+
+    pub(super) fn end_probe(&self, probe: Probe, began: u64) {
+        self.state().spent.conclude(probe, began);
     }
 
     /// Orders up to `count` trials.
@@ -294,6 +317,7 @@ impl Lab {
 
     fn log(&self, purpose: Purpose, case: &Case) {
         let logged = Logged::of(purpose, case, self.learn(case));
+        self.state().spent.add(purpose, &case.execution);
         self.state().log.push(logged);
     }
 

@@ -34,6 +34,7 @@ mod lab;
 pub mod measurement;
 pub mod needs;
 mod rate;
+mod spent;
 mod stall;
 #[cfg(test)]
 mod tests;
@@ -48,6 +49,8 @@ mod witness;
 pub use jobs::Watch;
 pub use lab::{Conclusion, Context, Experiment, Lab, Logged, Purpose, Trial, TrialId};
 pub use rate::Rate;
+pub use spent::{Probe, Spent};
 pub use stall::is_only_stalled;
+pub use throughput::backlog_pace;
 pub use verdict::{Examined, examine};
 pub use witness::Witness;

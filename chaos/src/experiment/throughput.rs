@@ -4,6 +4,7 @@
 //! without its faults, and after a rest both get the same burst of writes. Only virtual time is steady enough for that.
 
 use super::lab::{Lab, Purpose};
+use super::spent::Probe;
 use super::vary::on_behalf_of;
 use crate::check::Status;
 use crate::diagnostic::Diagnostic;
@@ -36,10 +37,15 @@ pub(super) async fn compare(lab: &Lab, run: &Case) -> Option<Diagnostic> {
     {
         return None;
     }
-    let plan = with_burst(run)?;
-    let after = rate(&lab.execute(Purpose::Throughput, plan.clone()).await?)?;
-    let before =
-        rate(&lab.execute(Purpose::Throughput, Plan { faults: Vec::new(), ..plan }).await?)?;
+    let (began, plan) = (lab.begin_probe(&Probe::Throughput)?, with_burst(run)?);
+    let rates = async {
+        let after = rate(&lab.execute(Purpose::Throughput, plan.clone()).await?)?;
+        let calm = Plan { faults: Vec::new(), ..plan };
+        Some((rate(&lab.execute(Purpose::Throughput, calm).await?)?, after))
+    };
+    let rates = rates.await;
+    lab.end_probe(Probe::Throughput, began);
+    let (before, after) = rates?;
     let factor = before / after.max(1);
     (factor >= FACTOR).then(|| Diagnostic::ThroughputLost {
         factor,
@@ -70,16 +76,28 @@ fn ends_slowly(execution: &Execution) -> Option<bool> {
             .zip(later.last_chunk::<SAMPLES>())
             .is_some_and(|(usual, last)| last.iter().all(|time| *time > usual * FACTOR))
     });
+    Some(is_slower || time_per_late_job(&operations, healed).is_some())
+}
+
+/// The time that a job took while the run's backlog was worked off, if it had one.
+pub fn backlog_pace(plan: &Plan, execution: &Execution) -> Option<Nanos> {
+    if plan.read != SUBMIT.read {
+        return None;
+    }
+    time_per_late_job(&Timeline::of(execution).operations, execution.phases.healed?.0)
+}
+
+fn time_per_late_job(operations: &[Operation<'_>], healed: u64) -> Option<Nanos> {
     let mut late = Vec::from_iter(
-        confirmations(&operations).into_values().filter(|time| *time > healed + SHORTEST.0),
+        confirmations(operations).into_values().filter(|time| *time > healed + SHORTEST.0),
     );
+    if late.len() < SAMPLES {
+        return None;
+    }
     late.sort_unstable();
+    let middle_half = Nanos(late[late.len() * 3 / 4] - late[late.len() / 4]);
     // A worker that was only absent does its backlog at once.
-    Some(
-        is_slower
-            || (late.len() >= SAMPLES
-                && late[late.len() * 3 / 4] - late[late.len() / 4] > SHORTEST.0),
-    )
+    (middle_half > SHORTEST).then(|| middle_half * 2 / late.len() as u64)
 }
 
 /// When each job was first seen done.

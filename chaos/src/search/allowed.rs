@@ -1,4 +1,4 @@
-//! The faults that a strategy may aim: only such as the workload's own seeds could inject.
+//! The faults that a generator may aim: only such as the workload's own seeds could inject.
 
 use crate::faults::partition::{Partition, Shape};
 use crate::faults::{Fault, NodeSpec, Source};
@@ -22,18 +22,16 @@ pub(super) fn all(workload: &Workload) -> Vec<Allowed> {
 pub(super) fn of_any_target(workload: &Workload) -> Vec<Allowed> {
     let is_open = workload.swarm && workload.variants.is_empty();
     let allowed = |source: &Source| {
-        let mut source = source.clone();
-        if !workload.sampling.has_truncated_responses() {
-            source.draw.use_earlier();
-        }
-        let server = workload.target.server.as_ref();
         let nodes = (1..=workload.sizes().into_iter().min().unwrap_or(0)).map(NodeId);
-        let exposed =
-            nodes.filter(|node| server.is_none_or(|it| it.exposes(*node, source.kind))).collect();
-        Allowed { forms: source.forms(), source, exposed }
+        let exposed = nodes.filter(|node| exposes(workload, *node, source.kind)).collect();
+        Allowed { forms: source.forms(), source: source.clone(), exposed }
     };
     let sources = workload.faults.iter().filter(|it| is_open && !it.waits());
     sources.map(allowed).collect()
+}
+
+pub(super) fn exposes(workload: &Workload, node: NodeId, kind: &str) -> bool {
+    workload.target.server.as_ref().is_none_or(|server| server.exposes(node, kind))
 }
 
 impl Allowed {
@@ -46,11 +44,6 @@ impl Allowed {
     /// Its forms with their own victims.
     pub(super) fn forms(&self) -> impl Iterator<Item = &Fault> {
         self.forms.iter().filter(|form| form.can_hit(&self.exposed))
-    }
-
-    /// Its first form of this kind.
-    pub(super) fn form(&self, is_it: &dyn Fn(&Fault) -> bool) -> Option<Fault> {
-        self.forms().find(|form| is_it(form)).cloned()
     }
 
     fn aim(&self, mut fault: Fault, victims: NodeSpec) -> Option<Fault> {

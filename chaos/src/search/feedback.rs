@@ -1,14 +1,19 @@
-//! What a run has reached, for the strategies that build on it.
+//! What the search learns from a run: what it has reached, tried and cost.
 
+use super::state::State;
+use super::{LIST, SWEEP};
 use crate::check::{Status, foremost};
+use crate::experiment::{Spent, backlog_pace};
 use crate::facts::Recorded;
 use crate::facts::machine_log::{Feature, MachineLog, Sighting};
 use crate::facts::notes::{AssertionKind, Note};
-use crate::faults::before_drill;
-use crate::finding::Case;
+use crate::faults::{before_drill, outage, partition};
+use crate::finding::{Case, Id};
 use crate::nemesis::PATTERN;
 use crate::plan::Plan;
 use crate::plan::script::Act;
+use crate::world::WorldKind;
+use chaos_checker::EventType;
 use chaos_node::{Nanos, Rng};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -38,7 +43,6 @@ pub fn feedback(plan: &Plan, execution: &Recorded) -> Vec<Sighting> {
             feature,
             node: traced.node,
             occurrence: 0,
-            previous: None,
             at,
             count: 1,
         })
@@ -59,34 +63,69 @@ pub fn feedback(plan: &Plan, execution: &Recorded) -> Vec<Sighting> {
     kept
 }
 
-/// How far a run got with its part of the list. A campaign stores it, so that it can be resumed.
+pub struct RunResult {
+    /// It needs no clients.
+    pub plan: Plan,
+    /// The [`feedback`] of a valid run.
+    pub reached: Vec<Sighting>,
+    pub progress: Progress,
+    pub failures: Vec<Id>,
+}
+
+/// What a run has tried and measured. A campaign stores it, so that it can be resumed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Progress {
+    /// None if the schedule has not planned the run, as in the campaigns of earlier releases.
+    pub generator: Option<String>,
+    /// The names of what it was to try.
+    pub entries: Vec<String>,
     /// For each episode that began before the violation, whether its faults were injected, and at their I/O point.
-    pub(super) episodes: Vec<bool>,
-    pub(super) has_verdict: bool,
+    /// Empty without a verdict.
+    pub episodes: Vec<bool>,
     pub(super) is_violated: bool,
     /// The name of the episode that showed the violation.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub failed_in: Option<String>,
     /// The result of [`values`](crate::experiment::values), if that followed the run.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) value_size: Option<u32>,
+    pub value_size: Option<u32>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) backlog_pace: Option<Nanos>,
+    /// By the run and its trials.
+    pub spent: Spent,
+    /// Those that were acknowledged.
+    pub(super) writes: u64,
+    /// The longest time for which a node was dead, paused or cut off.
+    pub(super) outage: Nanos,
 }
 
 impl Progress {
-    pub fn of(run: &Case, value_size: Option<u32>) -> Progress {
-        let is_listed =
-            run.plan.lineage.as_ref().is_some_and(|lineage| lineage.strategy == super::LIST);
-        let has_verdict = is_listed && run.status() != Status::Unknown;
-        let is_violated = has_verdict && run.status() == Status::Invalid;
-        let episodes = if has_verdict { episodes(run) } else { Vec::new() };
-        let acts = run.plan.script.iter().map(|step| &step.act);
-        let names =
-            acts.filter_map(|act| if let Act::Pattern { name } = act { Some(name) } else { None });
-        let failed_in = if is_violated { names.take(episodes.len()).last().cloned() } else { None };
-        Progress { episodes, has_verdict, is_violated, failed_in, value_size }
+    /// Takes the run before its trials.
+    pub fn measure(&mut self, run @ Case { plan, execution, .. }: &Case) {
+        (self.episodes, self.backlog_pace) = (episodes(run), backlog_pace(plan, execution));
+        if let Some(LIST | SWEEP) = plan.lineage.as_ref().map(|lineage| &*lineage.strategy) {
+            self.failed_in = self.entries.iter().take(self.episodes.len()).next_back().cloned();
+        }
+        let writes =
+            execution.history.iter().filter(|event| plan.write.as_deref() == Some(&event.f));
+        self.writes = writes.filter(|event| event.kind == EventType::Ok).count() as u64;
+        let outages = before_drill(execution).iter().filter_map(|fault| {
+            let is_outage = outage(fault).is_some() || fault.kind == partition::KIND.name;
+            is_outage.then_some(fault.ended?.saturating_sub(fault.applied?))
+        });
+        self.outage = outages.max().unwrap_or_default();
+    }
+
+    /// Takes the verdict that the trials have given the run.
+    pub fn conclude(&mut self, verdict: Status, spent: Spent) {
+        (self.is_violated, self.spent) = (verdict == Status::Invalid, spent);
+        if !self.is_violated {
+            self.failed_in = None;
+        }
+        if verdict == Status::Unknown {
+            (self.episodes, self.writes, self.outage) = Default::default();
+        }
     }
 
     pub fn is_empty(&self) -> bool {
@@ -95,6 +134,11 @@ impl Progress {
 }
 
 fn episodes(Case { plan, execution, outcomes, .. }: &Case) -> Vec<bool> {
+    if plan.script.is_empty() {
+        // The last fault of a child is its own. A seed has no fault that it must inject.
+        let last = before_drill(execution).last().filter(|_| plan.lineage.is_some());
+        return vec![last.is_none_or(|record| record.applied.is_some())];
+    }
     let seen = foremost(outcomes).and_then(|violation| violation.time);
     let begun = patterns_begun(execution, seen);
     // Each step of an episode injects one fault, so steps and records are in the same order.
@@ -119,4 +163,24 @@ fn episodes(Case { plan, execution, outcomes, .. }: &Case) -> Vec<bool> {
 pub(crate) fn patterns_begun(execution: &Recorded, seen: Option<Nanos>) -> usize {
     let marks = execution.trace.iter().filter(|traced| traced.observation.event() == PATTERN);
     marks.filter(|mark| seen.is_none_or(|seen| mark.time <= seen)).count()
+}
+
+/// The cost of a run that nothing measures: about the milliseconds that it takes in real time. Simulated runs are alike.
+pub(super) fn estimate(state: &State, plan: Option<&Plan>) -> u64 {
+    // A boot, a restart or a failover.
+    let reaction = Nanos::from_secs(1);
+    let time = match plan {
+        _ if state.world == WorldKind::Sim => Nanos::ZERO,
+        None => state.workload.duration,
+        Some(plan) if plan.script.is_empty() => plan.duration,
+        Some(plan) => {
+            let times = plan.script.iter().map(|step| match &step.act {
+                Act::Wait { time } if !step.scaled => *time,
+                Act::Inject { .. } => reaction / 2,
+                act => Nanos::from_millis(act.operations().len() as u64),
+            });
+            times.sum()
+        }
+    };
+    (reaction + time).as_millis()
 }

@@ -1,242 +1,261 @@
 //! The search for failures: which plans a campaign runs.
 //!
-//! Each run has a number. Unless the [`list`] takes it, the first strategy in [`STRATEGIES`] that claims it proposes its
-//! plan. Other runs get the plans of their seeds, without the faults that only lead to [`repeats`].
+//! [`generators`] only propose plans. The [`schedule`] shares the cost of the campaign among them, and the [`ledger`]
+//! knows what was tried.
 //!
-//! Strategies observe results in the order of their numbers, and a proposal depends
-//! only on runs that lie some way back. So the runs are the same however many execute at once.
+//! Results are folded in the order of the runs, and a proposal sees only those that lie some way back. So the plans
+//! are the same however many runs execute at once. In real time and in the simulator, no plan depends on a result.
 
 mod allowed;
-mod children;
-mod ending;
 mod feedback;
-mod list;
+mod generators;
+mod ledger;
+mod limits;
+mod listed;
 mod patterns;
-mod repeats;
-mod rotation;
+mod schedule;
 mod situation;
-mod startup;
-mod sweep;
+mod state;
 #[cfg(test)]
 mod tests;
 
 pub(crate) use feedback::patterns_begun;
-pub use feedback::{Progress, feedback};
-pub use list::NAME as LIST;
+pub use feedback::{Progress, RunResult, feedback};
+pub use generators::situations::{NAME as LIST, SWEEP, sweep_length};
 pub(crate) use patterns::simulated as simulated_patterns;
-pub use sweep::{NAME as SWEEP, length as sweep_length};
 
 use crate::diagnostic::Diagnostic;
-use crate::facts::machine_log::Sighting;
-use crate::finding::Id;
-use crate::plan::{Lineage, Plan};
+use crate::experiment::Probe;
+use crate::plan::{Disks, Lineage, Plan};
 use crate::workload::Workload;
 use crate::world::WorldKind;
-use list::List;
-use repeats::Repeats;
+use generators::{Finished, Proposal, random};
+use ledger::{EntryId, Status};
+use schedule::{Charge, Schedule};
+use situation::Data;
+use state::State;
 use std::collections::BTreeMap;
+use std::ops::Range;
 
-/// Each returns None if it has nothing to try in a workload.
-const STRATEGIES: [Open; 4] = [sweep::open, startup::open, patterns::open, children::open];
-
-/// The fewest runs of a campaign that ends with its list. Each other strategy has a turn among them.
+/// The fewest runs of `-n auto`. Until then it has the plans of any other campaign.
 pub const MIN_RUNS: u64 = 12;
 
-type Open = fn(&Workload, WorldKind) -> Option<Box<dyn Strategy>>;
+/// The simulator executes thousands of runs, and a campaign stores each plan that no seed gives. So only these may have one.
+const SIMULATED: Range<u64> = 100..1100;
+
+/// A probe is repeated only while all probes have cost less than this fraction of the runs.
+const PROBE_DIVISOR: u64 = 10;
 
 /// The place of a run.
 #[derive(Clone, Copy, Debug)]
 pub struct Slot {
-    /// In the whole campaign, from 0. Saved failures after the first run do not count.
-    pub number: u64,
-    /// The same among the runs of this shard.
+    /// Among the runs of this shard, from 0.
     pub index: u64,
     pub seed: u64,
 }
 
-trait Strategy: Send {
-    fn name(&self) -> &'static str;
-
-    fn claims(&self, slot: Slot) -> bool;
-
-    fn precedes_list(&self) -> bool {
-        false
-    }
-
-    /// A plan and the id of its parent. None leaves the slot to its seed.
-    fn propose(&mut self, slot: Slot) -> Option<(Plan, Option<u64>)>;
-
-    /// Whether it needs results.
-    fn observes(&self) -> bool {
-        false
-    }
-
-    /// Whether the plan of a slot that it claims depends on them.
-    fn depends(&self, _slot: Slot) -> bool {
-        self.observes()
-    }
-
-    fn observe(&mut self, _plan: &Plan, _reached: &[Sighting]) {}
+/// The part of the search that a campaign has.
+#[derive(Clone, Copy, Debug)]
+pub struct Scope {
+    /// From 0.
+    pub shard: u64,
+    pub shards: u64,
+    /// Whether the campaign ends when no entry is pending.
+    pub is_auto: bool,
+    /// Whether it has pairs of conditions, other data and listed I/O points.
+    pub has_list: bool,
 }
 
-/// The search in one workload. The default one leaves all runs to their seeds.
-#[derive(Default)]
+impl Scope {
+    pub const WHOLE: Scope = Scope { shard: 0, shards: 1, is_auto: false, has_list: true };
+}
+
+/// The search in one workload.
 pub struct Search {
-    strategies: Vec<Box<dyn Strategy>>,
-    list: Option<List>,
-    /// What the workload rules out.
-    limits: Vec<String>,
-    /// The runs that complete its sweep.
-    sweep: u64,
-    repeats: Option<Repeats>,
-    /// How many results the strategies have observed.
-    observed: u64,
-    /// Later ones, by index.
-    results: BTreeMap<u64, (Plan, Vec<Sighting>, Progress)>,
+    state: State,
+    schedule: Schedule,
+    /// Whether plans depend on results.
+    observes: bool,
+    /// By index, the runs that are proposed and not folded.
+    running: BTreeMap<u64, Running>,
+    /// How many results are folded.
+    folded: u64,
+    results: BTreeMap<u64, Option<RunResult>>,
+    probed: Vec<Probe>,
+    probe_cost: u64,
+}
+
+struct Running {
+    charge: Charge,
+    tries: Vec<EntryId>,
+    data: Data,
+    skipped_probes: Vec<Probe>,
 }
 
 impl Search {
-    pub fn new(workload: &Workload, world: WorldKind) -> Search {
-        Search::of_shard(workload, world, 0, 1)
-    }
-
-    /// `shard` counts from 0.
-    pub fn of_shard(workload: &Workload, world: WorldKind, shard: usize, shards: usize) -> Search {
-        let strategies = STRATEGIES.iter().filter_map(|open| open(workload, world));
+    pub fn new(workload: &Workload, world: WorldKind, scope: Scope) -> Search {
+        let mut state = State::new(workload, world, scope);
         Search {
-            strategies: strategies.collect(),
-            list: List::open(workload, world, shard, shards),
-            limits: list::limits::describe(workload, world),
-            sweep: sweep_length(workload, world).1,
-            repeats: Repeats::open(workload),
-            ..Search::default()
+            schedule: Schedule(generators::open(&mut state)),
+            observes: world == WorldKind::Exact && !allowed::all(workload).is_empty(),
+            state,
+            running: BTreeMap::new(),
+            folded: 0,
+            results: BTreeMap::new(),
+            probed: Vec::new(),
+            probe_cost: 0,
         }
     }
 
-    /// Leaves the runs of its list to the other strategies.
-    #[must_use]
-    pub fn without_list(self) -> Search {
-        Search { list: None, ..self }
-    }
-
-    /// Whether it must get the result of every slot.
+    /// Whether it needs the result of every slot, with what that run has reached.
     pub fn observes(&self) -> bool {
-        self.list.is_some() || self.strategies.iter().any(|it| it.observes())
-    }
-
-    /// Whether the plan of this slot depends on results. Such slots must be proposed in order.
-    pub fn depends(&self, slot: Slot) -> bool {
-        self.is_listed(slot)
-            || self.strategies.iter().find(|it| it.claims(slot)).is_some_and(|it| it.depends(slot))
-    }
-
-    fn is_listed(&self, slot: Slot) -> bool {
-        self.list.as_ref().is_some_and(|list| list.claims(slot))
-            && !self
-                .strategies
-                .iter()
-                .any(|strategy| strategy.precedes_list() && strategy.claims(slot))
+        self.observes
     }
 
     /// Whether the first run should be followed by [`values`](crate::experiment::values).
     pub fn needs_value_size(&self) -> bool {
-        self.list.as_ref().is_some_and(List::needs_value_size)
+        let State { workload, world, scope, faults, .. } = &self.state;
+        scope.has_list
+            && !faults.is_empty()
+            && limits::of_data(workload, *world, Data::Long).is_none()
     }
 
-    /// About how many runs from this slot on complete the list or the sweep, and 0 exactly if they are done. The slot
-    /// must [be ready](Search::is_ready).
-    pub fn runs_left(&mut self, slot: Slot) -> u64 {
-        self.catch_up(slot);
-        self.sweep
-            .max(MIN_RUNS)
-            .saturating_sub(slot.number)
-            .max(self.list.as_ref().map_or(0, List::runs_left))
+    /// The disks that its faults need. Plans that all have these can share a boot.
+    pub fn disks(&self) -> Disks {
+        let troubles = self.state.faults.iter().filter_map(|fault| fault.form().trouble());
+        troubles.map(Disks::needed_for).max().unwrap_or(Disks::Reliable)
+    }
+
+    /// Whether it has all results that the next slot depends on.
+    pub fn is_ready(&mut self, Slot { index, .. }: Slot) -> bool {
+        // The distance grows, so that more and more runs can execute at once.
+        let horizon = index.saturating_sub(1 + (index / 4).min(256));
+        // Only the last results show that nothing is left.
+        while self.observes
+            && (self.folded < horizon || (self.folded < index && self.is_over(index)))
+        {
+            let Some(result) = self.results.remove(&self.folded) else { return false };
+            self.fold(self.folded, result);
+            self.folded += 1;
+        }
+        true
+    }
+
+    /// Whether `-n auto` ends before the run with this index, which must [be ready](Search::is_ready).
+    pub fn is_over(&self, index: u64) -> bool {
+        self.state.scope.is_auto && self.runs_left(index) == 0
+    }
+
+    /// About how many runs `-n auto` has from this index on.
+    pub fn runs_left(&self, index: u64) -> u64 {
+        self.state.ledger.runs(Status::Pending).max(MIN_RUNS.saturating_sub(index))
+    }
+
+    /// None if the slot gets the plan of its seed. It must [be ready](Search::is_ready).
+    pub fn propose(&mut self, Slot { index, seed }: Slot) -> Option<Plan> {
+        let state = &self.state;
+        // The first run has the plan of its seed, so that `--seed 7 -n 1` repeats that run of any campaign.
+        let is_open = state.world != WorldKind::Sim || SIMULATED.contains(&index);
+        let is_eligible = |generator: &str| match index {
+            _ if index == 0 || !is_open => generator == random::NAME,
+            MIN_RUNS.. if state.scope.is_auto => state.ledger.next(generator).is_some(),
+            _ => true,
+        };
+        let (proposal, charge) = self.schedule.propose(state, seed, is_eligible)?;
+        let Proposal { plan, strategy, parent, mut tries, data } = proposal;
+        if !self.observes && is_open {
+            self.schedule.settle(charge, feedback::estimate(state, plan.as_ref()));
+        }
+        if plan.is_none() && charge.generator != random::NAME {
+            for id in tries.drain(..) {
+                self.state.ledger.retry(id);
+            }
+        }
+        for id in &tries {
+            self.state.ledger.set(*id, Status::Running);
+        }
+        if self.observes || (is_open && self.schedule.0.len() > 1) {
+            let may_repeat = self.probe_cost * PROBE_DIVISOR <= self.schedule.total();
+            let skipped_probes = if may_repeat { Vec::new() } else { self.probed.clone() };
+            self.running.insert(index, Running { charge, tries, data, skipped_probes });
+        }
+        let lineage = Some(Lineage { id: seed, strategy: strategy.to_owned(), parent });
+        if index == 0 { None } else { Some(Plan { lineage, ..plan? }) }
+    }
+
+    /// What a run is to try, and the probes that it leaves out. None unless the search waits for its result.
+    pub fn task(&self, slot: Slot) -> Option<(Progress, Vec<Probe>)> {
+        let Running { charge, tries, skipped_probes, .. } = self.running.get(&slot.index)?;
+        let entries = tries.iter().map(|id| self.state.ledger[*id].name.clone()).collect();
+        let generator = Some(charge.generator.to_owned());
+        Some((Progress { generator, entries, ..Progress::default() }, skipped_probes.clone()))
+    }
+
+    /// Takes the result of a slot, or None for a run that it has not planned.
+    pub fn observe(&mut self, slot: Slot, result: Option<RunResult>) {
+        if self.observes {
+            self.results.insert(slot.index, result);
+        } else {
+            self.fold(slot.index, result);
+        }
+    }
+
+    fn fold(&mut self, index: u64, result: Option<RunResult>) {
+        let Some(mut result) = result else { return };
+        result.reached.retain(|sighting| self.state.reach(sighting));
+        let (run, progress) = (self.running.remove(&index), &result.progress);
+        let (tries, data) =
+            run.as_ref().map_or((&[][..], Data::Tiny), |run| (&run.tries, run.data));
+        let ledger = &mut self.state.ledger;
+        for (place, &id) in tries.iter().enumerate() {
+            match progress.episodes.get(place) {
+                Some(true) => ledger.set(id, Status::Tried),
+                _ if !self.observes => ledger.set(id, Status::Missed),
+                // An earlier episode has ended the run.
+                None if !progress.episodes.is_empty() => ledger.set(id, Status::Pending),
+                _ => ledger.retry(id),
+            }
+        }
+        ledger.writes = ledger.writes.max(progress.writes);
+        ledger.outage = ledger.outage.max(progress.outage);
+        if let (Data::Aged(idle), [true, ..]) = (data, &progress.episodes[..]) {
+            ledger.idle = ledger.idle.max(idle);
+        }
+        if !self.observes {
+            return;
+        }
+        if let Some(run) = &run {
+            self.schedule.settle(run.charge, progress.spent.cost);
+        }
+        self.learn(progress);
+        self.schedule.observe(&mut self.state, &Finished { result: &result, tries, data });
+    }
+
+    /// Takes what a run and its trials have measured.
+    fn learn(&mut self, progress: &Progress) {
+        self.probe_cost += progress.spent.probe_cost;
+        for probe in &progress.spent.probes {
+            if !self.probed.contains(probe) {
+                self.probed.push(probe.clone());
+            }
+        }
+        let State { workload, ledger, value_size, .. } = &mut self.state;
+        if let Some(size) = progress.value_size {
+            *value_size = size;
+            ledger.excluded.extend(limits::of_values(size));
+        }
+        if workload.has_default_rate && self.folded == 0 {
+            // At half its capacity, a system also catches up after an outage.
+            workload.every = workload.every.max(progress.backlog_pace.unwrap_or_default() * 2);
+            workload.choices.every = vec![workload.every];
+        }
     }
 
     /// Says what was tried, what is left, and what was ruled out.
     pub fn conclude(mut self) -> Vec<Diagnostic> {
-        let mut diagnostics = Vec::new();
-        if let Some(mut list) = self.list {
-            // New points of the last runs do not reopen a list that has ended its campaign.
-            let is_open = list.runs_left() > 0;
-            for (index, (_, reached, progress)) in self.results {
-                list.observe(index, if is_open { &reached } else { &[] }, &progress);
-            }
-            diagnostics.push(list.summary());
-            self.limits.extend(list.value_limit());
+        for (index, result) in std::mem::take(&mut self.results) {
+            self.fold(index, result);
         }
-        if !self.limits.is_empty() {
-            diagnostics.push(Diagnostic::SearchLimited { limits: self.limits });
-        }
-        diagnostics
+        self.state.ledger.summary()
     }
-
-    /// Passes on the results that the slot depends on.
-    fn catch_up(&mut self, slot: Slot) {
-        while self.depends(slot) && self.observed < horizon(slot) {
-            let (plan, reached, progress) =
-                self.results.remove(&self.observed).expect("the slot is ready");
-            for strategy in &mut self.strategies {
-                strategy.observe(&plan, &reached);
-            }
-            if let Some(list) = &mut self.list {
-                list.observe(self.observed, &reached, &progress);
-            }
-            self.observed += 1;
-        }
-    }
-
-    /// Whether it has all results that this slot depends on.
-    pub fn is_ready(&self, slot: Slot) -> bool {
-        let horizon = match self.depends(slot) {
-            true => horizon(slot),
-            false if self.observes() => repeats::horizon(slot),
-            false => 0,
-        };
-        (self.observed..horizon).all(|it| self.results.contains_key(&it))
-    }
-
-    /// None if the slot gets the plan of its seed. It must [be ready](Search::is_ready).
-    pub fn propose(&mut self, slot: Slot) -> Option<Plan> {
-        self.catch_up(slot);
-        if self.is_listed(slot)
-            && let Some(plan) = self.list.as_mut()?.propose(slot)
-        {
-            let lineage = Lineage { id: slot.seed, strategy: LIST.to_owned(), parent: None };
-            return Some(Plan { lineage: Some(lineage), ..plan });
-        }
-        let strategy = self.strategies.iter_mut().find(|it| it.claims(slot));
-        let (name, (plan, parent)) =
-            match strategy.and_then(|it| Some((it.name(), it.propose(slot)?))) {
-                Some(proposed) => proposed,
-                None => (repeats::NAME, (self.repeats.as_ref()?.propose(slot)?, None)),
-            };
-        Some(Plan {
-            lineage: Some(Lineage { id: slot.seed, strategy: name.to_owned(), parent }),
-            ..plan
-        })
-    }
-
-    /// Precedes [`Search::observe`] for each failure of a run.
-    pub fn observe_failure(&mut self, slot: Slot, failure: &Id) {
-        if self.observes()
-            && let Some(repeats) = &mut self.repeats
-        {
-            repeats.observe(slot, failure.clone());
-        }
-    }
-
-    pub fn observe(&mut self, slot: Slot, plan: &Plan, reached: Vec<Sighting>, progress: Progress) {
-        if self.observes() {
-            self.results.insert(
-                slot.index,
-                (Plan { clients: Vec::new(), ..plan.clone() }, reached, progress),
-            );
-        }
-    }
-}
-
-/// A slot sees the results before this index. The distance grows, so that more and more runs can execute at once.
-fn horizon(slot: Slot) -> u64 {
-    slot.index.saturating_sub(1 + (slot.index / 8).min(256))
 }

@@ -1,14 +1,26 @@
-//! The dimensions of a situation. The values of each are declared in the order in which they are first tried.
+//! A situation is a fault and its victim, at a moment, under a load, with some data. An episode tries one in a run.
 
-use crate::client::padding;
-use chaos_node::NodeId;
-use std::fmt;
+use super::ledger::RUN;
+use super::listed::ListedFault;
+use super::patterns;
+use super::state::State;
+use crate::faults::disk::DiskTrouble;
+use crate::faults::partition::{Partition, Shape};
+use crate::faults::reset::{Reset, ResetStage};
+use crate::faults::{Fault, NodeSpec};
+use crate::network::Ppm;
+use crate::plan::{self, IoPoint, Plan, PlannedFault};
+use crate::workload::{MOST_OPERATIONS, draw};
+use chaos_node::{Nanos, NodeId, Rng};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Victim {
     /// Any node of the role if it has no leader.
     Leader,
     Follower,
+    Node(NodeId),
+    /// All nodes of the role.
+    Role,
     /// The nodes or links that the fault itself names.
     Own,
 }
@@ -22,59 +34,62 @@ pub(super) enum Moment {
     Restart,
     Handshake,
     Response,
+    /// All nodes restart, and the victim stays away.
+    LateStart,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+/// In the order in which they are tried.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Load {
+    #[default]
     Usual,
-    Saturated,
-    Light,
     Idle,
+    Light,
+    Saturated,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+/// What is stored before the fault. The cheapest comes first.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Data {
-    Long,
+    #[default]
     Tiny,
-    Much,
+    Empty,
+    Long,
+    /// No request has come for this time.
+    Aged(Nanos),
+    Writes(u64),
 }
 
-/// What all episodes of a run share.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Setting {
-    /// The first node of the victims' role. The restart of another role could repair what an episode has broken there.
-    pub role: NodeId,
+pub(super) struct Situation {
+    /// An index into [`State::faults`].
+    pub fault: usize,
+    pub moment: Moment,
     pub load: Load,
     pub data: Data,
 }
 
-/// The limit of values that are written by the hundred. It spans several pages of a disk.
-pub(super) const MEDIUM_VALUES: u32 = 32_000;
+#[derive(Clone, PartialEq, Eq)]
+pub(super) struct Watch {
+    pub point: IoPoint,
+    /// The node that reaches it, unless that is the victim.
+    pub peer: Option<Victim>,
+}
 
-impl Setting {
-    /// Runs with more operations have shorter values, so that each writes about ten megabytes.
-    pub fn max_value_size(self) -> u32 {
-        match (self.data, self.load) {
-            (Data::Tiny, _) => 0,
-            (Data::Much, _) | (Data::Long, Load::Saturated) => MEDIUM_VALUES,
-            (Data::Long, Load::Usual) => padding::MAX_SIZE / 4,
-            (Data::Long, Load::Light | Load::Idle) => padding::MAX_SIZE,
-        }
-    }
-
-    /// Orders settings by their CPU time.
-    pub fn cost(self) -> u8 {
-        let data = match self.data {
-            Data::Tiny => 0,
-            Data::Long => 1,
-            Data::Much => 2,
-        };
-        data + match self.load {
-            Load::Usual | Load::Light => 0,
-            Load::Saturated => 1,
-            Load::Idle => 2,
-        }
-    }
+pub(super) struct Episode {
+    pub name: String,
+    pub situation: Situation,
+    pub fault: Fault,
+    /// A fault of the same victim that lasts as long.
+    pub companion: Option<Fault>,
+    pub victim: Victim,
+    pub lasts: Nanos,
+    /// The point for which the fault waits from its moment on.
+    pub watch: Option<Watch>,
+    /// The crash that follows a disk error.
+    pub crash: Option<Fault>,
+    /// Whether the victim is afterwards part of the only majority.
+    pub needs_victim: bool,
 }
 
 impl Moment {
@@ -83,35 +98,154 @@ impl Moment {
     }
 }
 
-impl fmt::Display for Moment {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Moment::Any => "at any moment",
-            Moment::Recovery => "just after a restart",
-            Moment::Restart => "during a restart",
-            Moment::Handshake => "just after a handshake",
-            Moment::Response => "within a response",
-        })
+impl Situation {
+    pub fn usual(fault: usize) -> Situation {
+        Situation { fault, moment: Moment::Any, load: Load::Usual, data: Data::Tiny }
+    }
+
+    /// What all episodes of a run share.
+    pub fn setting(self) -> (Data, Load) {
+        (self.data, self.load)
+    }
+
+    fn has_timetable(self, state: &State) -> bool {
+        !state.faults[self.fault].has_episodes || self.moment == Moment::LateStart
+    }
+
+    /// The part of a [`RUN`] that it takes. In real time, waiting is what takes time.
+    pub fn size(self, state: &State) -> u64 {
+        match (state.faults[self.fault].is_long, state.world.is_deterministic()) {
+            _ if self.has_timetable(state) || self.data == Data::Empty => RUN,
+            (true, false) => RUN,
+            (false, true) => 1,
+            _ => 2,
+        }
+    }
+
+    pub fn name(self, state: &State) -> String {
+        let fault = &state.faults[self.fault];
+        let moment = match self.moment {
+            Moment::Any => "",
+            Moment::Recovery => " just after a restart",
+            Moment::Restart => " during a restart",
+            Moment::Handshake => " just after a handshake",
+            Moment::Response => " within a response",
+            Moment::LateStart => " while all nodes restart",
+        };
+        let load = match self.load {
+            Load::Usual => "",
+            Load::Idle => " without requests",
+            Load::Light => " under a light load",
+            Load::Saturated => " under saturation",
+        };
+        let data = match self.data {
+            Data::Tiny => String::new(),
+            Data::Empty => " before the first write".to_owned(),
+            Data::Long => " with long values".to_owned(),
+            Data::Aged(time) => format!(" after {time} without requests"),
+            Data::Writes(count) => format!(" after {count} writes"),
+        };
+        format!("{}{}{moment}{load}{data}", if fault.is_long { "long " } else { "" }, fault.name)
+    }
+
+    pub fn episode(self, state: &State, seed: u64) -> Episode {
+        let (listed, name) = (&state.faults[self.fault], self.name(state));
+        let rng = &mut Rng::stream(seed, &name);
+        let form = rng.pick(&listed.forms).expect("a listed fault has a form").clone();
+        let staged =
+            |reset: &Reset, at, share| Reset { at: Some(at), share, ..reset.clone() }.into();
+        let (fault, companion) = match (&form, self.moment) {
+            // The plain form makes peers open new connections.
+            (Fault::Reset(reset), Moment::Handshake) => {
+                (staged(reset, ResetStage::Handshake, Ppm(500_000)), Some(form))
+            }
+            (Fault::Reset(reset), Moment::Response) => {
+                (staged(reset, ResetStage::MidMessage, reset.share), None)
+            }
+            _ => (form, listed.latency(&state.workload)),
+        };
+        // Only a power cut drops the pages that a failed fsync has left in the cache.
+        let drops_pages =
+            matches!(&fault, Fault::Disk(disk) if disk.trouble == DiskTrouble::Broken);
+        let crashes = state.faults.iter().filter(|other| other.role == listed.role);
+        let crash =
+            crashes.filter(|other| other.is_crash() && !other.is_long).min_by_key(|other| {
+                (state.is_suspect(other), matches!(other.form(), Fault::PowerCut(_)) != drops_pages)
+            });
+        Episode {
+            name,
+            situation: self,
+            fault,
+            companion,
+            victim: listed.victim,
+            lasts: if listed.is_long { offbeat(listed.lasts, seed) } else { listed.lasts },
+            watch: None,
+            crash: crash.map(|crash| crash.form().clone()),
+            needs_victim: false,
+        }
     }
 }
 
-impl fmt::Display for Load {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Load::Usual => "under the usual load",
-            Load::Saturated => "under saturation",
-            Load::Light => "under a light load",
-            Load::Idle => "after idle minutes",
-        })
+/// Clients mostly retry at whole seconds. An outage that ends shortly after one leaves them disconnected from a service
+/// that works again. One that ends on it lets them reconnect at once.
+pub(super) fn offbeat(time: Nanos, seed: u64) -> Nanos {
+    time + Rng::stream(seed, "offbeat").time(Nanos::from_millis(100)..=Nanos::from_millis(600))
+}
+
+/// The run of these episodes. None if the seed has chosen operations without a write.
+pub(super) fn plan(state: &State, episodes: &[Episode], seed: u64) -> Option<Plan> {
+    match episodes {
+        [episode] if episode.watch.is_none() && episode.situation.has_timetable(state) => {
+            Some(timetable(state, episode, seed))
+        }
+        _ => patterns::episodes::plan(state, episodes, seed),
     }
 }
 
-impl fmt::Display for Data {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Data::Long => "with long values",
-            Data::Tiny => "with tiny values",
-            Data::Much => "after thousands of writes",
-        })
+/// The plan of the seed with only the fault of one episode, at a fixed time.
+fn timetable(state: &State, episode: &Episode, seed: u64) -> Plan {
+    let (mut workload, mut rng) = (draw::choose(&state.workload, seed), Rng::stream(seed, "sweep"));
+    let listed = &state.faults[episode.situation.fault];
+    let mut faults = Vec::new();
+    for fault in episode.companion.iter().chain([&episode.fault]) {
+        let aimed = aim(fault.clone(), listed, !workload.target.has_roles(), seed);
+        faults.extend(aimed.into_iter().map(|fault| (fault, episode.lasts)));
     }
+    if episode.situation.moment == Moment::LateStart
+        && let Some(restart) = state.faults.iter().find(|fault| fault.kills_all())
+    {
+        faults.push((restart.form().clone(), restart.lasts));
+    }
+    // Whatever their rate, clients slow down in an outage of minutes.
+    workload.has_default_rate |= episode.lasts > listed.lasts * 2 + Nanos::from_secs(1);
+    let quarter = workload.duration.saturating_sub(workload.calm) / 4;
+    let at = rng.time(quarter / 2..=quarter);
+    if workload.has_default_duration {
+        let needed = at + episode.lasts + quarter + workload.calm;
+        workload.duration = needed.min(workload.every * MOST_OPERATIONS);
+    }
+    let room = workload.duration.saturating_sub(workload.calm + at);
+    let planned = |(fault, lasts): (Fault, Nanos)| {
+        let (when, lasts, draw) = (plan::Moment::Anytime, room.min(lasts), rng.next_u64());
+        PlannedFault { at, when, lasts, fault, draw }
+    };
+    draw::with_faults(&workload, seed, faults.into_iter().map(planned).collect())
+}
+
+/// A timetable can name the leader of a whole cluster, but neither that of a role nor a follower.
+fn aim(mut fault: Fault, listed: &ListedFault, are_equal: bool, seed: u64) -> Vec<Fault> {
+    let nodes = match listed.victim {
+        Victim::Own => return vec![fault],
+        Victim::Leader if are_equal && listed.replicas.len() > 1 => {
+            match fault.victims_mut() {
+                Some(victims) => *victims = NodeSpec::Leader,
+                None => fault = Partition::of(Shape::Leader).into(),
+            }
+            return vec![fault];
+        }
+        Victim::Node(node) => vec![node],
+        Victim::Role => listed.replicas.clone(),
+        _ => vec![listed.replicas[seed as usize % listed.replicas.len()]],
+    };
+    nodes.into_iter().filter_map(|node| fault.aimed_at(node)).collect()
 }

@@ -1,155 +1,405 @@
-use super::{Progress, Search, Slot, sweep_length};
+//! These campaigns execute nothing: a function makes up the result of each plan.
+
+use super::{Progress, RunResult, SWEEP, Scope, Search, Slot, sweep_length};
+use crate::check::{Status, check};
+use crate::diagnostic::Diagnostic;
+use crate::experiment::{Probe, Spent};
 use crate::facts::machine_log::{Feature, Sighting};
 use crate::faults::Fault;
 use crate::faults::http::Outcome;
 use crate::plan::{Moment, Plan};
 use crate::workload::{Sampling, Workload, draw, load};
-use crate::world::WorldKind;
-use chaos_node::{Nanos, NodeId};
+use crate::world::WorldKind::{self, Exact, Processes};
+use chaos_node::{Nanos, NodeId, Rng};
+use chaos_property::{ScriptEnd, Timeline};
+use std::collections::{BTreeMap, BTreeSet};
+
+const AUTO: Scope = Scope { is_auto: true, ..Scope::WHOLE };
 
 fn workload(keys: &str) -> Workload {
-    let loaded =
-        load("w", &format!("target: raft\nnodes: 3\n{keys}"), &crate::test_targets()).unwrap();
-    // These rules have no patterns, which have their own tests.
-    Workload {
-        sampling: Sampling::V3,
-        is_external: true,
-        assumed_timeout: Some(Nanos::from_secs(3)),
-        ..loaded
-    }
+    let text =
+        format!("target: raft\noperations: {{ get: 1, put: 1 }}\nchecks: [linearizable]\n{keys}");
+    let loaded = load("w", &text, &crate::test_targets()).unwrap();
+    Workload { is_external: true, assumed_timeout: Some(Nanos::from_secs(3)), ..loaded }
 }
 
-fn slot(number: u64) -> Slot {
-    Slot { number, index: number, seed: 100 + number }
+fn slot(index: usize) -> Slot {
+    Slot { index: index as u64, seed: 100 + index as u64 }
 }
 
-/// Each run reaches a frequent and a rare point. Results come as late as possible, or at once.
-fn plans(workload: &Workload, are_late: bool) -> Vec<Plan> {
-    let (mut search, mut plans, mut observed) =
-        (Search::new(workload, WorldKind::Exact), Vec::<Plan>::new(), 0);
-    for number in 0..60 {
-        while observed < number && !(are_late && search.is_ready(slot(number))) {
-            let reached =
-                [("write:a>sync:a", 500), ("rename:a>rename:b", 1)].map(|(class, count)| {
-                    Sighting {
-                        feature: Feature::Point(class.to_owned().try_into().unwrap()),
-                        node: NodeId(2),
-                        occurrence: 3,
-                        previous: None,
-                        at: Nanos::from_millis(400 + observed),
-                        count,
-                    }
-                });
-            search.observe(
-                slot(observed),
-                &plans[observed as usize],
-                reached.into(),
-                Progress::default(),
-            );
-            observed += 1;
-        }
-        plans.push(
-            search.propose(slot(number)).unwrap_or_else(|| draw::plan(workload, slot(number).seed)),
-        );
-    }
-    plans
-}
-
-#[test]
-fn the_plans_do_not_depend_on_when_results_come() {
-    assert!(plans(&workload(""), true) == plans(&workload(""), false));
-}
-
-#[test]
-fn among_equal_nodes_the_sweep_and_children_share_every_second_run() {
-    let plans = plans(&workload(""), false);
-    let first = |plan: &Plan| {
-        let lasts = plan.faults[0].lasts.as_millis();
-        assert!((100..=600).contains(&(lasts % 1000)), "it ends as clients retry: {lasts} ms");
-        (plan.faults[0].fault.kind(), lasts / 1000, plan.faults.len())
+/// A pool of threads does three operations in any order. Only two renames in a row are rare.
+fn pool() -> Vec<Sighting> {
+    let operations = ["write:a", "rename:a", "remove:b"];
+    let classes =
+        operations.iter().flat_map(|after| operations.map(|before| format!("{after}>{before}")));
+    let sighting = |class: String| Sighting {
+        count: if class == "rename:a>rename:a" { 1 } else { 500 },
+        feature: Feature::Point(class.try_into().unwrap()),
+        node: NodeId(1),
+        occurrence: 3,
+        at: Nanos::from_millis(400),
     };
-    let expected =
-        [("kill", 9, 1), ("kill", 0, 1), ("partition", 9, 1), ("pause", 9, 1), ("kill", 9, 2)];
-    assert_eq!(plans[3..20].iter().step_by(4).map(first).collect::<Vec<_>>(), expected);
-    for (number, plan) in (0..).zip(&plans) {
-        assert_eq!(plan.lineage.is_none(), number == 1 || (number % 2 == 0 && number % 10 != 8));
-        assert_eq!(plan.has_startup_faults(), number % 10 == 8);
-        assert_eq!((plan.id(), plan.check(&crate::test_targets())), (100 + number, Ok(())));
+    classes.map(sighting).collect()
+}
+
+#[derive(Clone, PartialEq)]
+struct Run {
+    plan: Plan,
+    progress: Progress,
+    skipped_probes: Vec<Probe>,
+}
+
+impl Run {
+    fn is_of(&self, generator: &str) -> bool {
+        self.progress.generator.as_deref() == Some(generator)
+    }
+
+    fn tried(&self) -> &[String] {
+        let Progress { entries, episodes, .. } = &self.progress;
+        &entries[..episodes.len().min(entries.len())]
+    }
+}
+
+struct Campaign<'a> {
+    workload: Workload,
+    search: Search,
+    /// Changes the result of a run that is valid, and costs as much as it has operations.
+    edit: &'a dyn Fn(&Plan, &mut Progress),
+    runs: Vec<Run>,
+}
+
+impl<'a> Campaign<'a> {
+    fn new(keys: &str, world: WorldKind, scope: Scope) -> Campaign<'a> {
+        let workload = workload(keys);
+        let search = Search::new(&workload, world, scope);
+        Campaign { workload, search, edit: &|_, _| {}, runs: Vec::new() }
+    }
+
+    fn begin(&mut self) {
+        let slot = slot(self.runs.len());
+        let plan =
+            self.search.propose(slot).unwrap_or_else(|| draw::plan(&self.workload, slot.seed));
+        assert_eq!((plan.id(), plan.check(&crate::test_targets())), (slot.seed, Ok(())));
+        let (mut progress, skipped_probes) = self.search.task(slot).unwrap_or_default();
+        progress.episodes = vec![true; progress.entries.len().max(1)];
+        progress.value_size =
+            (slot.index == 0 && self.search.needs_value_size()).then_some(1_000_000);
+        progress.spent.cost = 100 + plan.operations().count() as u64;
+        (self.edit)(&plan, &mut progress);
+        self.runs.push(Run { plan, progress, skipped_probes });
+    }
+
+    fn end(&mut self, index: usize, stored: &str) {
+        let (plan, progress) =
+            (self.runs[index].plan.clone(), serde_json::from_str(stored).unwrap());
+        let result = RunResult { plan, reached: pool(), progress, failures: Vec::new() };
+        self.search.observe(slot(index), Some(result));
+    }
+
+    /// The runs in `journal` are done. Up to `jobs` others execute at once, and end in any order. Returns their lines.
+    fn execute(
+        &mut self,
+        runs: usize,
+        jobs: usize,
+        journal: &BTreeMap<usize, String>,
+    ) -> Vec<(usize, String)> {
+        let (mut running, mut lines, mut rng) = (Vec::new(), Vec::new(), Rng::new(jobs as u64));
+        loop {
+            let next = self.runs.len();
+            if next < runs
+                && running.len() < jobs
+                && self.search.is_ready(slot(next))
+                && !self.search.is_over(next as u64)
+            {
+                self.begin();
+                match journal.get(&next) {
+                    Some(line) => self.end(next, line),
+                    None => running.push(next),
+                }
+            } else if running.is_empty() {
+                return lines;
+            } else {
+                let index = running.swap_remove(rng.below(running.len() as u64) as usize);
+                let line = serde_json::to_string(&self.runs[index].progress).unwrap();
+                self.end(index, &line);
+                lines.push((index, line));
+            }
+        }
+    }
+
+    fn run(mut self, runs: usize) -> (Vec<Run>, Vec<Diagnostic>) {
+        self.execute(runs, 1, &BTreeMap::new());
+        (self.runs, self.search.conclude())
+    }
+
+    fn complete(self) -> (Vec<Run>, Vec<Diagnostic>) {
+        let (runs, diagnostics) = self.run(500);
+        assert!(runs.len() < 500, "`-n auto` has no end");
+        (runs, diagnostics)
+    }
+}
+
+fn first(keys: &str, runs: usize) -> Vec<Run> {
+    Campaign::new(keys, Exact, Scope::WHOLE).run(runs).0
+}
+
+fn tried(runs: &[Run]) -> Vec<&str> {
+    runs.iter().flat_map(Run::tried).map(String::as_str).collect()
+}
+
+#[test]
+fn the_order_of_completion_and_the_point_of_resumption_change_no_plan() {
+    for case in 0..12 {
+        let edit = &|plan: &Plan, progress: &mut Progress| {
+            let mut rng = Rng::stream(plan.id(), &format!("case {case}"));
+            progress.spent.cost *= rng.within(1..=9);
+            match rng.below(10) {
+                0 => progress.episodes.clear(),
+                1 => progress.episodes[0] = false,
+                2 => (progress.episodes, progress.is_violated) = (vec![true], true),
+                3 => {
+                    (progress.spent.probes, progress.spent.probe_cost) =
+                        (vec![Probe::Throughput], 9000)
+                }
+                4 => progress.backlog_pace = Some(Nanos::from_millis(90)),
+                _ => {}
+            }
+        };
+        let keys = ["nodes: 1\nkeys: 2\nfaults: [kill: {}]", "nodes: 3", "nodes: 2\nduration: 1s"]
+            [case % 3];
+        let world = if case < 9 { Exact } else { Processes };
+        let scope = Scope { is_auto: case % 2 == 0, ..AUTO };
+        let [mut serial, mut parallel, mut resumed] =
+            [(); 3].map(|()| Campaign { edit, ..Campaign::new(keys, world, scope) });
+        serial.execute(40, 1, &BTreeMap::new());
+        let mut journal = parallel.execute(40, 2 + case, &BTreeMap::new());
+        journal.truncate(Rng::new(case as u64).below(journal.len() as u64) as usize);
+        resumed.execute(40, 3, &journal.into_iter().collect());
+        assert!(serial.runs == parallel.runs && serial.runs == resumed.runs, "case {case}");
+        assert_eq!(serial.search.conclude(), resumed.search.conclude());
     }
 }
 
 #[test]
-fn a_child_repeats_its_parent_and_prefers_the_rare_point() {
-    let (plans, mut rare) = (plans(&workload(""), false), 0);
-    for child in plans.iter().skip(21).step_by(2) {
-        let parent = &plans[child.lineage.as_ref().unwrap().parent.unwrap() as usize - 100];
+fn a_generator_with_expensive_runs_gets_fewer() {
+    let seeds = |factor: u64| {
+        let edit = &|plan: &Plan, progress: &mut Progress| {
+            progress.spent.cost = if plan.lineage.is_none() { 1000 * factor } else { 1000 };
+        };
+        let campaign = Campaign::new("nodes: 1\nkeys: 2", Exact, Scope::WHOLE);
+        let (runs, _) = Campaign { edit, ..campaign }.run(100);
+        runs.iter().filter(|run| run.plan.lineage.is_none()).count()
+    };
+    assert!(seeds(1) >= 3 * seeds(4) && seeds(4) > 1);
+}
+
+#[test]
+fn single_conditions_precede_pairs_and_each_fault_meets_each_condition() {
+    let (runs, diagnostics) = Campaign::new("nodes: 1", Exact, AUTO).complete();
+    let listed = runs.iter().filter(|run| run.is_of("situations"));
+    assert!(listed.is_sorted_by_key(|run| run.plan.lineage.as_ref().unwrap().strategy != SWEEP));
+    let names = tried(&runs);
+    for condition in [
+        "during a restart",
+        "after a restart",
+        "saturation",
+        "light",
+        "without requests",
+        "long values",
+    ] {
+        for fault in ["kill", "pause"] {
+            let has_both = |name: &&str| name.contains(fault) && name.contains(condition);
+            assert!(names.iter().any(has_both), "{fault}, {condition}");
+        }
+    }
+    for name in ["kill before the first write", "full disk", "kill after 12800 writes"] {
+        assert!(names.contains(&name), "{name}");
+    }
+    assert!(!names.contains(&"kill after 51200 writes"));
+    assert!(
+        matches!(diagnostics[0], Diagnostic::SituationsTried { tried, total, .. } if tried == total)
+    );
+    assert_eq!(runs.iter().map(|run| run.plan.max_value_size).max(), Some(1_000_000));
+}
+
+#[test]
+fn amounts_grow_beyond_those_of_auto_until_one_fails() {
+    let writes = |failing: &str| {
+        let edit = &|_: &Plan, progress: &mut Progress| {
+            progress.spent.cost =
+                if progress.generator.as_deref() == Some("amounts") { 300 } else { 1000 };
+            progress.is_violated = progress.entries.iter().any(|name| name.contains(failing));
+        };
+        let campaign = Campaign::new("nodes: 1\nfaults: [kill: {}]", Exact, Scope::WHOLE);
+        let (runs, _) = Campaign { edit, ..campaign }.run(110);
+        tried(&runs).iter().filter(|name| name.ends_with("00 writes")).count()
+    };
+    assert_eq!(["800 writes", "51200 writes"].map(writes), [1, 4]);
+}
+
+#[test]
+fn each_replica_is_a_victim_and_one_that_is_far_behind_catches_up() {
+    let runs = first("nodes: 3\nfaults: [kill: {}]\nmax_value_size: 0B", 60);
+    for node in 1..=3 {
+        assert!(tried(&runs).contains(&&*format!("long kill of n{node}")));
+    }
+    let plan = &runs.iter().find(|run| run.is_of("amounts")).unwrap().plan;
+    let plan = &Plan { baseline: Default::default(), ..plan.clone() };
+    let execution = crate::world::sim::execute(plan, &crate::test_targets());
+    assert_eq!(execution.script, Some(ScriptEnd::Passed));
+    assert_eq!(Status::of(&check(plan, &execution, &Default::default())), Status::Valid);
+    let absence = execution.faults[0].attempted.0..execution.faults[0].ended.unwrap().0;
+    let operations = Timeline::of(&execution).operations;
+    let ends = operations.iter().filter_map(|write| write.ok());
+    assert!(ends.filter(|end| absence.contains(&end.time.0)).count() >= 790);
+    let crash_loop = &runs.iter().find(|run| run.is_of("crash loops")).unwrap().plan;
+    assert!(serde_json::to_string(&crash_loop.script).unwrap().contains("rename:a@1"));
+    assert!(runs.iter().any(|run| run.plan.has_startup_faults()));
+}
+
+#[test]
+fn a_thread_pool_does_not_multiply_the_points_and_power_cuts_are_repeated() {
+    for (fault, expected) in [("kill", 5), ("power-cut", 15)] {
+        let keys = format!("nodes: 1\nkeys: 2\nfaults: [{fault}: {{}}]");
+        let (runs, _) = Campaign::new(&keys, Exact, AUTO).complete();
+        assert_eq!(tried(&runs).iter().filter(|name| name.contains("between")).count(), expected);
+    }
+}
+
+#[test]
+fn after_a_finding_the_search_prefers_what_that_does_not_explain() {
+    let edit = &|_: &Plan, progress: &mut Progress| {
+        if let Some(index) = progress.entries.iter().position(|name| name.contains("pause")) {
+            (progress.episodes, progress.is_violated) = (vec![true; index + 1], true);
+        }
+    };
+    let campaign = Campaign::new("nodes: 1\nkeys: 2", Exact, Scope::WHOLE);
+    let (runs, _) = Campaign { edit, ..campaign }.run(120);
+    let place = |name| tried(&runs).iter().position(|other| *other == name).unwrap();
+    assert!(place("kill with long values") < place("long pause without requests"));
+    let random = Vec::from_iter(runs[30..].iter().filter(|run| run.is_of("random faults")));
+    let pauses =
+        random.iter().filter(|run| run.plan.all_faults().any(|fault| fault.kind() == "pause"));
+    assert!(pauses.count() * 2 < random.len());
+}
+
+#[test]
+fn a_backlog_lowers_only_the_default_rate_and_probes_keep_to_their_share() {
+    let edit = &|plan: &Plan, progress: &mut Progress| {
+        if plan.id() == slot(0).seed {
+            progress.backlog_pace = Some(Nanos::from_millis(200));
+            (progress.spent.probes, progress.spent.probe_cost) = (vec![Probe::Throughput], 500);
+        }
+    };
+    for (keys, is_lowered) in [("nodes: 1", true), ("nodes: 1\nrate: 150/s", false)] {
+        let (runs, _) = Campaign { edit, ..Campaign::new(keys, Exact, Scope::WHOLE) }.run(40);
+        let plan = &runs.iter().rfind(|run| run.is_of("random faults")).unwrap().plan;
+        assert_eq!(plan.operations().count() < 100, is_lowered);
+        assert_eq!([2, 39].map(|index| runs[index].skipped_probes.len()), [1, 0]);
+    }
+}
+
+#[test]
+fn unknown_runs_have_tried_nothing_and_still_end_the_list() {
+    let edit =
+        &|_: &Plan, progress: &mut Progress| progress.conclude(Status::Unknown, Spent::default());
+    let (_, diagnostics) = Campaign { edit, ..Campaign::new("nodes: 1", Exact, AUTO) }.complete();
+    assert!(
+        matches!(&diagnostics[0], Diagnostic::SituationsTried { tried: 0, examples, .. } if !examples.is_empty())
+    );
+}
+
+#[test]
+fn stated_keys_hold_and_rule_out_only_their_own_entries() {
+    let keys = "nodes: 1\nclients: 2\nkeys: 1\nmax_value_size: 0B\nfaults: [pause: {}]";
+    let (runs, diagnostics) = Campaign::new(keys, Exact, AUTO).complete();
+    for Run { plan, .. } in &runs {
+        assert_eq!((plan.clients.len(), plan.final_reads.len(), plan.max_value_size), (2, 1, 0));
+        assert!(plan.all_faults().all(|fault| fault.kind() == "pause"));
+    }
+    let limits = diagnostics.last().unwrap().to_string();
+    for key in ["`clients`", "`keys`", "`max_value_size`", "`power-cut`"] {
+        assert!(limits.contains(key), "{limits}");
+    }
+    let (runs, _) = Campaign::new("nodes: 1\nduration: 2500ms", Exact, AUTO).complete();
+    assert!(runs.iter().all(|run| run.plan.script.is_empty()));
+    assert!(
+        tried(&runs).contains(&"pause") && tried(&runs).iter().any(|name| name.contains("between"))
+    );
+    let (runs, _) = Campaign::new("nodes: 1", Processes, AUTO).complete();
+    assert!(
+        tried(&runs).contains(&"pause during a restart") && !tried(&runs).contains(&"full disk")
+    );
+}
+
+#[test]
+fn shards_divide_the_sweep() {
+    let mut names = Vec::new();
+    for shard in 0..3 {
+        let scope = Scope { shard, shards: 3, ..AUTO };
+        let (mut runs, _) = Campaign::new("nodes: 2\nduration: 1s", Processes, scope).complete();
+        runs.retain(|run| {
+            run.plan.lineage.as_ref().is_some_and(|lineage| lineage.strategy == SWEEP)
+        });
+        names.extend(runs.into_iter().flat_map(|run| run.progress.entries));
+    }
+    let all = sweep_length(&workload("nodes: 2\nduration: 1s"), Processes) as usize;
+    assert_eq!([names.len(), BTreeSet::from_iter(&names).len()], [all; 2]);
+}
+
+#[test]
+fn a_child_repeats_its_parent_and_begins_with_the_rare_point() {
+    let runs = first("nodes: 3\nduration: 2s", 40);
+    let mut points = Vec::new();
+    for Run { plan: child, .. } in runs.iter().filter(|run| run.is_of("child")) {
+        let parent = &runs[child.lineage.as_ref().unwrap().parent.unwrap() as usize - 100].plan;
         let past = |plan: &Plan| plan.split().1.before(Nanos::from_millis(340));
         assert_eq!((child.seed, past(child)), (parent.seed, past(parent)));
-        let last = child.faults.iter().rfind(|it| matches!(it.when, Moment::Point { .. })).unwrap();
-        rare += usize::from(serde_json::to_string(last).unwrap().contains("rename:b@3"));
+        let last = child.faults.iter().rfind(|fault| matches!(fault.when, Moment::Point { .. }));
+        points.push(serde_json::to_string(last.unwrap()).unwrap());
     }
-    assert!((11..20).contains(&rare), "{rare} of 20");
+    assert!(points.len() > 5 && points[0].contains("rename:a>rename:a@3"), "{points:?}");
 }
 
 #[test]
-fn strategies_stay_within_the_faults_of_the_workload() {
+fn generators_stay_within_the_faults_of_the_workload() {
     for keys in ["swarm: false", "faults: []", "faults: [kill: { when: election }]"] {
-        assert!(plans(&workload(keys), false).iter().all(|plan| plan.lineage.is_none()), "{keys}");
+        assert!(first(keys, 20).iter().all(|run| run.plan.lineage.is_none()), "{keys}");
     }
-    assert_eq!(sweep_length(&workload("faults: [kill: { lasts: 10ms }]"), WorldKind::Exact).0, 0);
-    for plan in plans(&workload("faults: [kill: { victims: [n1] }]"), false) {
+    assert_eq!(sweep_length(&workload("faults: [kill: { lasts: 10ms }]"), Exact), 0);
+    for Run { plan, .. } in first("faults: [kill: { victims: [n1] }]", 60) {
+        for fault in plan.all_faults() {
+            assert_eq!(serde_json::to_string(fault).unwrap(), r#"{"kill":{"victims":"n1"}}"#);
+        }
         assert!(
-            plan.faults
+            plan.script
                 .iter()
-                .all(|it| serde_json::to_string(&it.fault).unwrap()
-                    == r#"{"kill":{"victims":"n1"}}"#)
+                .all(|step| step.act.fault_kind().is_none() || step.act.selection().is_none())
         );
     }
 }
 
 #[test]
-fn a_resumed_campaign_of_a_release_keeps_its_rotation() {
-    let workload = Workload { sampling: Sampling::V4, ..workload("") };
-    let plans = plans(&workload, false);
-    assert!(plans == self::plans(&workload, true));
-    let names = plans.iter().map(|plan| plan.lineage.as_ref().map_or("seed", |it| &it.strategy));
-    let expected = "seed patterns child patterns seed patterns child patterns startup patterns";
-    assert_eq!(names.take(10).collect::<Vec<_>>().join(" "), expected);
-}
-
-#[test]
-fn replicas_get_mostly_churn_and_a_crash_loop_gets_the_points_of_earlier_runs() {
-    let workload = Workload { sampling: Sampling::V5, ..workload("") };
-    let plans = plans(&workload, false);
-    assert!(plans == self::plans(&workload, true));
-    let churns = plans.iter().filter(|plan| plan.script.iter().any(|step| step.scaled));
-    assert_eq!(churns.count(), 29);
-    assert_eq!(plans[0], draw::plan(&workload, 100));
-    let script = serde_json::to_string(&plans[10].script).unwrap();
-    assert!(script.contains("rename:a>rename:b@1") && script.contains("write:a>sync:a@1"));
-}
-
-fn http_workload(keys: &str, sampling: Sampling) -> Workload {
-    let text = format!("target: raft\nnodes: 3\nfaults: [http: {{ {keys} }}]");
-    Workload { sampling, is_external: true, ..load("w", &text, &crate::test_targets()).unwrap() }
-}
-
-fn truncates(plan: &Plan) -> bool {
-    let mut faults = plan.faults.iter().map(|it| &it.fault);
-    faults.any(|it| matches!(it, Fault::Http(it) if it.failure.outcome == Outcome::Truncated))
+fn an_accepted_finding_does_not_override_swarm_false() {
+    let leaves_faults_out = |swarm| {
+        let keys = format!("swarm: {swarm}\naccept: {{ linearizable/lost-write@restart: known }}");
+        let (runs, _) = Campaign::new(&keys, WorldKind::Sim, Scope::WHOLE).run(40);
+        runs.iter().any(|run| run.plan.lineage.is_some())
+    };
+    assert_eq!([true, false].map(leaves_faults_out), [true, false]);
 }
 
 #[test]
 fn the_sweep_and_new_seeds_truncate_responses_and_old_seeds_keep_their_plans() {
+    let truncates = |plan: &Plan| {
+        plan.all_faults().any(|fault| matches!(fault, Fault::Http(http) if http.failure.outcome == Outcome::Truncated))
+    };
     let plans = |keys, sampling| -> Vec<Plan> {
-        let workload = http_workload(keys, sampling);
+        let workload = Workload { sampling, ..workload(&format!("faults: [http: {{ {keys} }}]")) };
         (0..20).map(|seed| draw::plan(&workload, seed)).collect()
     };
     let earlier = "kinds: [error-before, error-after, delay-before, delay-after]";
     assert_eq!(plans("", Sampling::V3), plans(earlier, Sampling::V3));
     assert!(plans("", Sampling::CURRENT).iter().any(truncates));
-    let mut search = Search::new(&http_workload("", Sampling::CURRENT), WorldKind::Sim);
-    let mut aimed =
-        (0..16).filter_map(|it| search.propose(Slot { number: it, index: it, seed: it }));
-    assert!(aimed.any(|plan| truncates(&plan)));
+    assert!(truncates(&first("faults: [http: {}]", 2)[1].plan));
 }

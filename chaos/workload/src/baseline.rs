@@ -51,6 +51,7 @@ pub(super) fn of(plan: &Plan, workload: &Workload) -> Baseline {
             && plan.checks.iter().any(|check| Property::OF_EACH_NODE.contains(check)),
         silence: silence(plan, workload),
         ignores_roles: false,
+        starts_empty: false,
         keys: if may_have_data || plan.checks.contains(&Property::TRANSFERS) {
             plan.final_reads.clone()
         } else {

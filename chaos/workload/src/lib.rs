@@ -112,6 +112,8 @@ pub struct Workload {
     pub faults: Vec<Source>,
     /// Whether the workload has neither `faults` nor `default_faults`.
     pub has_default_faults: bool,
+    /// The kinds of fault whose extremes the search adds, because the workload does not list its faults.
+    pub implied_faults: Vec<&'static str>,
     pub script: Vec<Part>,
     /// Whether each seed draws which of the faults are on, and how hard they strike.
     pub swarm: bool,

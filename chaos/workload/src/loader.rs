@@ -9,7 +9,7 @@ use super::{Choices, Mix, Sampling, Workload};
 use super::{checks, own};
 use chaos_check::check::PropertyExt;
 use chaos_node::{Nanos, NodeId, Operation, Profile};
-use chaos_plan::faults::{self, Source, upgrade};
+use chaos_plan::faults::{self, DefaultFaults, Source, disk, reset, upgrade};
 use chaos_plan::notation::units::{OneOf, Rate, Time};
 use chaos_plan::notation::{Diagnostic, Document, Location, Spanned, Tree};
 use chaos_plan::plan::{MOST_NODES, NO_MODEL, Property, TargetPlan, Timeouts};
@@ -122,6 +122,7 @@ impl Loader<'_> {
             has_default_keys: raw.keys.is_none(),
             has_default_clients: raw.clients.is_none(),
             has_default_faults: raw.faults.is_none() && raw.default_faults.is_none(),
+            implied_faults: implied_faults(raw.faults.is_some(), raw.default_faults),
             cold_keys: 0,
             hot_keys: hot,
             operations: operations[0].clone(),
@@ -603,6 +604,14 @@ fn default_settle(read: &Operation, checks: &[Property], recovery: Nanos) -> Nan
 fn stem(file: &str) -> String {
     let stem = Path::new(file).file_stem().map(|stem| stem.to_string_lossy().into_owned());
     stem.unwrap_or_else(|| "workload".to_owned())
+}
+
+fn implied_faults(are_listed: bool, level: Option<DefaultFaults>) -> Vec<&'static str> {
+    match (are_listed, level) {
+        (false, None) => vec![disk::KIND.name, reset::KIND.name],
+        (false, Some(DefaultFaults::Extended | DefaultFaults::Thorough)) => vec![reset::KIND.name],
+        _ => Vec::new(),
+    }
 }
 
 #[cfg(test)]

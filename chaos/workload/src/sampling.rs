@@ -50,7 +50,7 @@ impl Sampling {
         self >= Sampling::V3
     }
 
-    pub fn has_truncated_responses(self) -> bool {
+    pub(super) fn has_truncated_responses(self) -> bool {
         self >= Sampling::V4
     }
 
@@ -99,18 +99,13 @@ impl Sampling {
         self >= Sampling::V5
     }
 
-    /// Whether the search has churn, crash loops, resets in its sweep, and patterns in the simulator.
-    pub fn has_churn(self) -> bool {
-        self >= Sampling::V5
-    }
-
-    /// Whether exact campaigns work through a list of situations.
-    pub fn has_list(self) -> bool {
+    /// Whether a campaign is unknown if none of its faults took effect.
+    pub fn needs_effect(self) -> bool {
         self >= Sampling::V6
     }
 
-    /// Whether a campaign has patterns, and outages of minutes.
-    pub fn has_patterns(self) -> bool {
+    /// Whether the records of runs count failovers and other reactions.
+    pub fn counts_reactions(self) -> bool {
         self >= Sampling::V4
     }
 }

@@ -32,13 +32,13 @@ impl Source {
                         && !own.target.is_election()
                         && own.templates.is_empty()
                         && !own.checks.contains(&Property::SUITE),
-                    needs_effect: own.script.is_empty() && own.sampling.has_list(),
+                    needs_effect: own.script.is_empty() && own.sampling.needs_effect(),
                     has_only_steps: !own.script.is_empty() && own.clients == 0,
                     test: own.target.is_test(),
                     diagnostics: own.diagnostics.clone(),
                     unchecked: chaos::workload::unchecked(own),
                     // Neither the simulator nor older releases count reactions.
-                    possible_gaps: match own.sampling.has_patterns()
+                    possible_gaps: match own.sampling.counts_reactions()
                         && !options.world.kind().is_quick()
                     {
                         true => possible_gaps(own),
@@ -46,7 +46,7 @@ impl Source {
                     },
                     accepted: own.accepted.clone(),
                     allowed_warnings: own.allowed_warnings.clone(),
-                    sweep: Some(search::sweep_length(own, options.world.kind()))
+                    sweep: Some((search::sweep_length(own, options.world.kind()), 0))
                         .filter(|it| it.0 > 0 && !options.random),
                 })
                 .collect(),

@@ -9,7 +9,6 @@ use crate::record::SavedFinding;
 use crate::report::folder::read_plan;
 use crate::report::start_of;
 use chaos::experiment::verification::Verification;
-use chaos::faults::reset;
 use chaos::faults::{Fault, Source, kill};
 use chaos::finding::Id;
 use chaos::finding::needs::is_needed;
@@ -154,10 +153,8 @@ fn keep_needed_faults(workload: &mut Workload, finding: &Id) {
     };
     if workload.faults.iter().any(stays) {
         workload.faults.retain(stays);
-        // To default faults, the search adds resets between services.
-        workload.has_default_faults &=
-            !workload.target.has_roles() || is_needed(reset::KIND.name, finding);
     }
+    workload.implied_faults.retain(|kind| is_needed(kind, finding));
 }
 
 #[cfg(test)]

@@ -198,18 +198,26 @@ impl RunSource<Checked> for Runs<'_> {
         let has_successors = !is_last && case.execution.phases.ready.is_some();
         let value_trial =
             if has_successors { lock(&self.planner).value_trial(&case.plan) } else { None };
+        let (mut progress, skipped_probes) = lock(&self.planner).task(&case.plan).unzip();
+        if let Some(progress) = &mut progress {
+            progress.measure(&case);
+        }
         let function = async move |lab: Lab| {
+            lab.begin(&case, skipped_probes.unwrap_or_default());
             // This comes first, so that a crash in it fails the run.
             let value_size = match value_trial {
                 Some(trial) => values::max_size(lab.clone(), trial).await,
                 None => None,
             };
-            let mut examined = examine(lab, case, claim).await;
+            let mut examined = examine(lab.clone(), case, claim).await;
             if let Some(claim) = later_claim {
                 examined.verification = Some(claim.judge_new_run(&examined, &shared.accepted));
             }
-            let progress = search::Progress::of(&examined.case, value_size);
-            Checked { examined, progress, coverage, opened }
+            if let Some(progress) = &mut progress {
+                progress.conclude(examined.case.status(), lab.spent());
+                progress.value_size = value_size;
+            }
+            Checked { examined, progress: progress.unwrap_or_default(), coverage, opened }
         };
         let repetition_deadline = self.budget.and_then(|end| end.checked_add(REPETITION_TIME));
         Task { experiment: Experiment::new(context, function), deadline, repetition_deadline }
@@ -306,7 +314,7 @@ impl Runs<'_> {
         let (mut run, unsaved) = store.save(plan, &execution, outcomes, folder);
         let unsaved = unsaved.or(store.save_trials(&run, trials, self.trials).err());
         run.diagnostics.extend(diagnostics);
-        (run.failures, run.verification) = (failures.clone(), verification);
+        (run.failures, run.verification) = (failures, verification);
         let turn = self.spec.start.turn(&plan.workload, plan.id());
         let is_parent = status == Status::Valid && lock(&self.planner).observes(turn);
         let feedback = if is_parent { feedback(plan, &execution) } else { Vec::new() };
@@ -315,14 +323,14 @@ impl Runs<'_> {
         let run = RunRecord {
             logged_error,
             coverage: checked.coverage,
-            feedback: feedback.clone(),
-            progress: checked.progress.clone(),
+            feedback,
+            progress: checked.progress,
             ..run
         };
-        let mut results = lock(&self.results);
+        let (result, mut results) = (planner::result(plan, &run), lock(&self.results));
         results.ended(run, node_cpu, unsaved);
         // Only now, so that no run in the journal depends on one that is not.
-        lock(&self.planner).observe(turn, plan, feedback, checked.progress, &failures);
+        lock(&self.planner).observe(turn, result);
         self.is_decided.fetch_or(is_useless || results.is_full(), Ordering::Relaxed);
         drop(results);
         if status == Status::Invalid {

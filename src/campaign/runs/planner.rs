@@ -1,18 +1,17 @@
 //! Hands out the plans of a campaign: saved failures, and what the [search](chaos::search) of each workload proposes.
 //!
-//! A run whose plan depends on results that are still missing waits, and later runs go first. A resumed campaign
-//! repeats its proposals with the stored results, and so continues as it would have.
+//! A run whose plan depends on results that are still missing waits, and other workloads go first. A resumed campaign
+//! repeats its proposals with the stored results, and so continues as it would have. The runs of an earlier release
+//! keep their places, and tell the search nothing.
 
 use crate::campaign::config::order::{Order, Turn};
 use crate::campaign::config::source::Source;
 use crate::campaign::config::spec::Spec;
 use crate::record::RunRecord;
 use chaos::diagnostic::Diagnostic;
-use chaos::experiment::values;
-use chaos::facts::machine_log::Sighting;
-use chaos::finding::Failure;
+use chaos::experiment::{Probe, values};
 use chaos::plan::Plan;
-use chaos::search::{Progress, Search, Slot};
+use chaos::search::{self, Progress, RunResult, Scope, Search, Slot};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// Fewer runs only try a workload out, and end before the list of situations begins.
@@ -22,9 +21,9 @@ pub struct Planner<'a> {
     spec: &'a Spec,
     /// Also those that are done.
     turns: Box<dyn Iterator<Item = Turn> + Send>,
-    /// By workload.
-    searches: Vec<Search>,
-    /// The runs that are done and have feedback or failures.
+    /// By workload. The others have the plans of their seeds.
+    searches: BTreeMap<usize, Search>,
+    /// The runs that are done, if a search has planned them.
     recalled: BTreeMap<Turn, RunRecord>,
     waiting: VecDeque<Turn>,
     most_waiting: usize,
@@ -36,22 +35,18 @@ pub struct Planner<'a> {
 
 impl<'a> Planner<'a> {
     pub fn new(spec: &'a Spec, recalled: BTreeMap<Turn, RunRecord>, jobs: usize) -> Planner<'a> {
-        let search = |index: usize| match spec.searched().get(index) {
-            Some(workload) if !spec.options.random => {
-                let (world, shard) = (spec.options.world.kind(), spec.order.shard);
-                let (index, shards) = (shard.number(0) as usize, shard.of() as usize);
-                let search = Search::of_shard(workload, world, index, shards);
-                match &spec.surroundings.search {
-                    Some(new_runs) if !new_runs.needs_list => search.without_list(),
-                    _ => search,
-                }
-            }
-            _ => Search::default(),
+        let scope = Scope {
+            shard: spec.order.shard.number(0),
+            shards: spec.order.shard.of(),
+            is_auto: spec.options.is_auto(),
+            has_list: spec.surroundings.search.as_ref().is_none_or(|new_runs| new_runs.needs_list),
         };
+        let searched = if spec.options.random { &[] } else { spec.searched() };
+        let search = |workload| Search::new(workload, spec.options.world.kind(), scope);
         Planner {
             spec,
             turns: Order { done: BTreeSet::new(), ..spec.order.clone() }.turns(),
-            searches: (0..spec.order.workloads).map(search).collect(),
+            searches: searched.iter().map(search).enumerate().collect(),
             recalled,
             waiting: VecDeque::new(),
             most_waiting: 2 * jobs,
@@ -64,30 +59,28 @@ impl<'a> Planner<'a> {
     pub fn next(&mut self) -> Option<(Turn, Option<Plan>)> {
         loop {
             let turn = self.next_ready()?;
-            if self.spec.options.is_auto() && !self.is_saved(turn) && self.runs_left(turn) == 0 {
+            if self.is_over(turn) {
                 self.finish(turn.workload);
-                continue;
-            }
-            let proposed = self.propose(turn);
-            if !self.spec.order.done.contains(&turn) {
-                return Some((turn, proposed));
-            } else if self.observes(turn) {
-                let (run, mut plan) =
-                    (self.recalled.remove(&turn), proposed.unwrap_or_else(|| self.spec.plan(turn)));
-                plan.baseline.observe =
-                    run.as_ref().and_then(|run| run.observed).unwrap_or_default();
-                let (feedback, progress, failures) =
-                    run.map(|run| (run.feedback, run.progress, run.failures)).unwrap_or_default();
-                self.observe(turn, &plan, feedback, progress, &failures);
+            } else if !self.spec.order.done.contains(&turn) {
+                return Some((turn, self.propose(turn)));
+            } else if let Some(run) = self.recalled.remove(&turn) {
+                let mut plan = self.propose(turn).unwrap_or_else(|| self.spec.plan(turn));
+                plan.baseline.observe = run.observed.unwrap_or_default();
+                self.observe(turn, result(&plan, &run));
+            } else {
+                self.observe(turn, None);
             }
         }
     }
 
-    fn runs_left(&mut self, turn: Turn) -> u64 {
-        let slot = self.slot(turn);
-        let left = self.searches[turn.workload].runs_left(slot);
-        self.estimates.insert(turn.workload, turn.number + left);
-        left
+    /// Whether `-n auto` ends before this run.
+    fn is_over(&mut self, turn: Turn) -> bool {
+        let Some(search) = self.searches.get(&turn.workload) else { return false };
+        if !self.spec.options.is_auto() || self.is_saved(turn) {
+            return false;
+        }
+        self.estimates.insert(turn.workload, turn.number + search.runs_left(turn.number));
+        search.is_over(turn.number)
     }
 
     /// With `-n auto`, about how many runs the campaign will have.
@@ -99,12 +92,23 @@ impl<'a> Planner<'a> {
     pub fn value_trial(&self, run: &Plan) -> Option<Plan> {
         let turn = self.spec.start.turn(&run.workload, run.id());
         if self.is_short()
-            || !self.searches[turn.workload].needs_value_size()
+            || !self.searches.get(&turn.workload)?.needs_value_size()
             || self.slot(turn).index > 0
         {
             return None;
         }
         values::plan(&self.spec.searched()[turn.workload], run)
+    }
+
+    /// See [`Search::task`].
+    pub fn task(&self, run: &Plan) -> Option<(Progress, Vec<Probe>)> {
+        let turn = self.spec.start.turn(&run.workload, run.id());
+        let (progress, mut skipped) = self.searches.get(&turn.workload)?.task(self.slot(turn))?;
+        // It can only warn, so the first faults go before it.
+        if turn.number < search::MIN_RUNS.min(self.spec.order.runs.unwrap_or(u64::MAX) / 2) {
+            skipped.push(Probe::Throughput);
+        }
+        Some((progress, skipped))
     }
 
     fn is_short(&self) -> bool {
@@ -115,12 +119,8 @@ impl<'a> Planner<'a> {
     pub fn conclude(&mut self) -> Vec<(&'a str, Diagnostic)> {
         let Source::Workloads(workloads) = &self.spec.source else { return Vec::new() };
         let (options, mut all) = (&self.spec.options, Vec::new());
-        for (search, workload) in std::mem::take(&mut self.searches).into_iter().zip(workloads) {
-            let could_have_list = options.world.exact
-                && workload.is_external
-                && workload.sampling.has_list()
-                && !workload.target.is_clientless()
-                && !workload.faults.is_empty();
+        for (search, workload) in std::mem::take(&mut self.searches).into_values().zip(workloads) {
+            let could_have_list = workload.is_external && !workload.faults.is_empty();
             if options.is_auto() || (could_have_list && !self.is_short()) {
                 all.extend(
                     search.conclude().into_iter().map(|diagnostic| (&*workload.name, diagnostic)),
@@ -131,42 +131,48 @@ impl<'a> Planner<'a> {
     }
 
     fn next_ready(&mut self) -> Option<Turn> {
-        if self.finished.len() == self.searches.len() {
+        if self.finished.len() == self.spec.order.workloads {
             return None;
         }
-        loop {
-            if self.has_ready() {
-                return self.waiting.pop_front();
+        // The runs of one workload stay in order.
+        let (mut blocked, mut place) = (BTreeSet::new(), 0);
+        while place < self.most_waiting {
+            let Some(&turn) = self.waiting.get(place) else {
+                let turn = self.turns.find(|turn| !self.finished.contains(&turn.workload))?;
+                self.waiting.push_back(turn);
+                continue;
+            };
+            if !blocked.contains(&turn.workload) && self.is_ready(turn) {
+                return self.waiting.remove(place);
             }
-            match (self.waiting.len() < self.most_waiting).then(|| self.turns.next()).flatten() {
-                Some(turn) if self.finished.contains(&turn.workload) => {}
-                Some(turn) if self.must_wait(turn) => {
-                    self.waiting.push_back(turn);
-                }
-                Some(turn) => return Some(turn),
-                None => return None,
-            }
+            blocked.insert(turn.workload);
+            place += 1;
         }
+        None
     }
 
-    fn must_wait(&self, turn: Turn) -> bool {
-        let (search, slot) = (&self.searches[turn.workload], self.slot(turn));
-        // With `-n auto` no run goes ahead, because the campaign may end before it.
-        !self.is_saved(turn)
-            && (self.spec.options.is_auto() || search.depends(slot) || !search.is_ready(slot))
-    }
-
-    fn has_ready(&self) -> bool {
-        self.waiting
-            .front()
-            .is_some_and(|turn| self.searches[turn.workload].is_ready(self.slot(*turn)))
+    fn is_ready(&mut self, turn: Turn) -> bool {
+        let slot = self.slot(turn);
+        self.is_saved(turn)
+            || self.searches.get_mut(&turn.workload).is_none_or(|search| search.is_ready(slot))
     }
 
     fn propose(&mut self, turn: Turn) -> Option<Plan> {
-        let slot = (!self.is_saved(turn)).then(|| self.slot(turn))?;
-        let plan = self.searches[turn.workload].propose(slot)?;
+        let (slot, is_saved) = (self.slot(turn), self.is_saved(turn));
+        // The first run measures the system, whichever plan it has.
+        if is_saved && slot.index > 0 {
+            return None;
+        }
+        let search = self.searches.get_mut(&turn.workload)?;
+        let mut plan = search.propose(slot)?;
         // A child has the boot and the machine of its parent.
-        Some(if plan.boot.is_some() { plan } else { self.spec.assign_boot(plan, turn) })
+        if plan.boot.is_none() {
+            plan = self.spec.assign_boot(plan, turn);
+            if let Some(boot) = &mut plan.boot {
+                boot.disks = boot.disks.max(search.disks());
+            }
+        }
+        Some(plan)
     }
 
     /// Hands out no more runs of this workload.
@@ -176,22 +182,14 @@ impl<'a> Planner<'a> {
     }
 
     pub fn observes(&self, turn: Turn) -> bool {
-        self.searches[turn.workload].observes()
+        self.searches.get(&turn.workload).is_some_and(Search::observes)
     }
 
-    pub fn observe(
-        &mut self,
-        turn: Turn,
-        plan: &Plan,
-        reached: Vec<Sighting>,
-        progress: Progress,
-        failures: &[Failure],
-    ) {
+    pub fn observe(&mut self, turn: Turn, result: Option<RunResult>) {
         let slot = self.slot(turn);
-        for failure in failures {
-            self.searches[turn.workload].observe_failure(slot, &failure.id);
+        if let Some(search) = self.searches.get_mut(&turn.workload) {
+            search.observe(slot, result);
         }
-        self.searches[turn.workload].observe(slot, plan, reached, progress);
     }
 
     fn is_saved(&self, turn: Turn) -> bool {
@@ -199,13 +197,19 @@ impl<'a> Planner<'a> {
             || (self.spec.start.verifies.is_some() && turn.number == 0)
     }
 
-    fn slot(&self, Turn { workload, number }: Turn) -> Slot {
-        // A saved failure with the seed of a step of the sweep delays that step.
-        let is_earlier = |it: &&Turn| it.workload == workload && (1..number).contains(&it.number);
-        Slot {
-            number: number - self.spec.order.first.iter().filter(is_earlier).count() as u64,
-            index: number / self.spec.order.shard.of(),
-            seed: self.spec.start.seed.wrapping_add(number),
-        }
+    fn slot(&self, Turn { number, .. }: Turn) -> Slot {
+        let seed = self.spec.start.seed.wrapping_add(number);
+        Slot { index: number / self.spec.order.shard.of(), seed }
     }
+}
+
+/// What the search learns from a run, if it has planned it.
+pub fn result(plan: &Plan, run: &RunRecord) -> Option<RunResult> {
+    run.progress.generator.as_ref()?;
+    Some(RunResult {
+        plan: Plan { clients: Vec::new(), ..plan.clone() },
+        reached: run.feedback.clone(),
+        progress: run.progress.clone(),
+        failures: run.failures.iter().map(|failure| failure.id.clone()).collect(),
+    })
 }

@@ -10,7 +10,9 @@ use crate::campaign::config::regressions::RegressionSink;
 use crate::campaign::config::replay_command::ReplayCommand;
 use crate::campaign::config::saved::SavedOptions;
 use crate::campaign::failure::{Blame, Failure};
-use crate::record::{CampaignEnd, CampaignEvent, CampaignStart, RunRecord, Runs, ShrunkRun, Sink};
+use crate::record::{
+    CampaignEnd, CampaignEvent, CampaignStart, Remark, RunRecord, Runs, ShrunkRun, Sink,
+};
 use crate::report::{IndexPage, Journal, RunsFile, Terminal, Took};
 use anyhow::{Context, anyhow};
 use chaos::diagnostic::Diagnostic;
@@ -93,7 +95,7 @@ pub fn merge(args: &MergeOptions) -> Result<Finished, Failure> {
         shrunk,
         causes: parts.iter().flat_map(|part| part.journal.causes.clone()).collect(),
         controls: parts.iter().flat_map(|part| part.journal.controls.clone()).collect(),
-        remarks: parts.iter().flat_map(|part| part.journal.remarks.clone()).collect(),
+        remarks: united(parts.iter().flat_map(|part| part.journal.remarks.clone())),
         coverage: chaos_backend_coverage::Coverage::read(&out).usage()?.map(Into::into),
         interrupted,
         elapsed,
@@ -102,6 +104,43 @@ pub fn merge(args: &MergeOptions) -> Result<Finished, Failure> {
     };
     emit(CampaignEvent::Ended(Box::new(end.clone())));
     Ok(Finished { end, unsaved })
+}
+
+/// The remarks of all shards, with one account of the search for each workload.
+fn united(remarks: impl Iterator<Item = Remark>) -> BTreeSet<Remark> {
+    let mut all = Vec::<Remark>::new();
+    for remark in remarks {
+        let mut earlier = all.iter_mut().filter(|other| other.workload == remark.workload);
+        match earlier.find_map(|other| Some((sum(&other.diagnostic, &remark.diagnostic)?, other))) {
+            Some((both, other)) => other.diagnostic = both,
+            None => all.push(remark),
+        }
+    }
+    all.into_iter().collect()
+}
+
+/// None unless both count situations, or both name amounts.
+fn sum(one: &Diagnostic, other: &Diagnostic) -> Option<Diagnostic> {
+    use Diagnostic::{AmountsTried, SituationsLeft, SituationsTried};
+    if let (
+        &AmountsTried { writes, outage, idle },
+        &AmountsTried { writes: other_writes, outage: other_outage, idle: other_idle },
+    ) = (one, other)
+    {
+        let (writes, outage) = (writes.max(other_writes), outage.max(other_outage));
+        return Some(AmountsTried { writes, outage, idle: idle.max(other_idle) });
+    }
+    let counts = |diagnostic: &Diagnostic| match diagnostic.clone() {
+        SituationsLeft { tried, total, runs, examples } => Some(([tried, total, runs], examples)),
+        SituationsTried { tried, total, examples } => Some(([tried, total, 0], examples)),
+        _ => None,
+    };
+    let ((one, examples), (other, other_examples)) = (counts(one)?, counts(other)?);
+    let examples = if examples.is_empty() { other_examples } else { examples };
+    Some(match [0, 1, 2].map(|index| one[index].saturating_add(other[index])) {
+        [tried, total, 0] => SituationsTried { tried, total, examples },
+        [tried, total, runs] => SituationsLeft { tried, total, runs, examples },
+    })
 }
 
 /// Opens all shards, and rejects folders that are not shards of the same campaign.

@@ -1,7 +1,6 @@
 //! Bounded selections of run records, which do not depend on the order in which runs finish.
 
 use crate::record::run::RunRecord;
-use chaos::search::Progress;
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -74,7 +73,6 @@ impl<'a> Shared<'a> {
         // These may be thousands, and reports show only their sums.
         let copy = || RunRecord {
             feedback: Vec::new(),
-            progress: Progress::default(),
             tests: Vec::new(),
             assertions: Vec::new(),
             ..self.run.clone()

@@ -125,6 +125,10 @@ impl Part {
         let run = shared.run;
         self.tally.add(run);
         match run.lineage.as_ref().map(|lineage| lineage.strategy.as_str()) {
+            Some(SWEEP) if run.progress.generator.is_some() => {
+                self.swept +=
+                    run.progress.episodes.iter().filter(|is_tried| **is_tried).count() as u64;
+            }
             Some(SWEEP) => self.swept += u64::from(run.status != Status::Unknown),
             Some(LIST) => {}
             _ => self.ordinary_operations.add(run.operations),

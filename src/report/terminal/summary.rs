@@ -224,6 +224,14 @@ fn diagnostics(out: &mut String, end: &CampaignEnd, detail: Detail, paint: Paint
                     words::count(runs, "run")
                 );
             }
+            // These say what a valid campaign has not tested.
+            Diagnostic::AmountsTried { .. } | Diagnostic::SearchLimited { .. }
+                if end.status() == Status::Valid =>
+            {
+                let sentence = note.diagnostic.to_string();
+                let lines = text::wrapped(&sentence, WIDTH - 9);
+                let _ = writeln!(out, "limits   {}", lines.join("\n         "));
+            }
             _ => _ = names.insert(note.diagnostic.code().name),
         }
     }

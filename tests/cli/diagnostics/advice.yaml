@@ -385,6 +385,7 @@ processes:
 tested_by:
   situations-left: situations::an_automatic_campaign_ends_with_its_list_also_after_a_resume
   situations-tried: situations::an_automatic_campaign_ends_with_its_list_also_after_a_resume
+  amounts-tried: situations::the_number_of_writes_grows_until_a_store_loses_data
   search-limited: situations::a_bug_that_needs_a_long_value_is_found_and_a_limit_is_no_bug
   runs-missing: clusters::a_shard_that_gives_up_leaves_runs_for_a_resumed_campaign
   cluster-differs: clusters::a_job_compares_its_programs_with_those_of_the_campaign

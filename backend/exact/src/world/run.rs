@@ -173,7 +173,7 @@ impl Exact {
     ) -> Result<Recorded, Stop> {
         let Report::Executed(mut execution) = report else { return Err(out_of_turn()) };
         execution.rejoin(machine.take_history());
-        execution.facts.work = Some(machine.work());
+        execution.facts.work = Some(machine.work(plan.has_startup_faults()));
         let symbols = (!plan.target.has_containers()).then_some(&self.symbols);
         let (log, expired) = events::read(&machine.log(watch)?, symbols);
         let loops = loops::join(&machine.boot_loops, loops);

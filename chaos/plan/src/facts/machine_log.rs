@@ -43,9 +43,6 @@ pub struct Sighting {
     /// Its number among the node's points of this class. 0 for assertions, and in campaigns of earlier releases.
     #[serde(default)]
     pub occurrence: u32,
-    /// Only in those campaigns: when the node reached it the last time before.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub previous: Option<Nanos>,
     pub at: Nanos,
     /// About how often the node reached it.
     pub count: u64,

@@ -16,7 +16,17 @@ pub struct KernelEntries {
     pub page_faults: u64,
 }
 
+/// What a page fault and the fork of a guest cost, in system calls.
+const PAGE_FAULT: u64 = 2;
+const FORK: u64 = 10_000;
+
 impl Work {
+    /// One number that is roughly proportional to the CPU time of the run.
+    pub fn cost(self) -> u64 {
+        let cost = |entries: KernelEntries| entries.system_calls + PAGE_FAULT * entries.page_faults;
+        FORK + cost(self.tester) + cost(self.nodes)
+    }
+
     #[must_use]
     pub fn since(self, earlier: Work) -> Work {
         Work { tester: self.tester.since(earlier.tester), nodes: self.nodes.since(earlier.nodes) }

@@ -106,6 +106,11 @@ pub enum DefaultFaults {
 }
 
 impl DefaultFaults {
+    /// The names of its faults.
+    pub fn kinds(self, nodes: u16) -> std::collections::BTreeSet<&'static str> {
+        self.faults(nodes).iter().map(FaultFile::name).collect()
+    }
+
     fn faults(self, nodes: u16) -> Vec<FaultFile> {
         let mut faults = FaultFile::defaults();
         if self != DefaultFaults::Basic {
@@ -334,6 +339,11 @@ pub fn was_injected(fault: &FaultRecord) -> bool {
     fault.applied.is_some() && (fault.effect.is_some() || fault.kind != command::KIND.name)
 }
 
+/// Precedes the I/O point in the description of a fault, if another node than its victim has reached that point.
+pub fn when_peer_is(peer: NodeId) -> String {
+    format!(" when {peer} is")
+}
+
 /// Describes a fault that could not be applied. [`FaultRecord`] is public and can get no field for the reason.
 pub fn refused(what: &str, reason: &str) -> String {
     format!("{what}: {reason}")
@@ -402,6 +412,10 @@ macro_rules! faults {
             fn defaults() -> Vec<FaultFile> {
                 let all = [$(($module::KIND, FaultFile::$name($module::$file::default()))),+];
                 all.into_iter().filter(|(kind, _)| kind.by_default).map(|(_, file)| file).collect()
+            }
+
+            fn name(&self) -> &'static str {
+                match self { $(FaultFile::$name(_) => $module::KIND.name),+ }
             }
 
             fn source(self, reader: &Reader<'_>) -> Result<Source, Diagnostic> {

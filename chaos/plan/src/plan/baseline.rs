@@ -46,6 +46,9 @@ pub struct Baseline {
     /// Whether a control has served with the victims of that drill dead.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub survives_death: bool,
+    /// Whether the boot only reads, so that a fault can precede the first write.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub starts_empty: bool,
     /// Whether faults also hit the roles that the workload spares.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub ignores_roles: bool,

@@ -31,6 +31,8 @@ pub struct ClusterSpec {
     pub is_scripted: bool,
     /// See [`Baseline::observe`](super::Baseline::observe).
     pub observe: Nanos,
+    /// See [`Baseline::starts_empty`](super::Baseline::starts_empty).
+    pub starts_empty: bool,
     /// The faults of the plan, if any of them is injected during the boot.
     pub faults: Vec<PlannedFault>,
     pub python_coverage: Vec<String>,
@@ -52,6 +54,7 @@ impl ClusterSpec {
             reads: plan.final_reads.iter().map(|key| plan.read_of(key)).collect(),
             disks: Disks::of(plan),
             observe: plan.baseline.observe,
+            starts_empty: plan.baseline.starts_empty,
             faults: if plan.has_startup_faults() { plan.faults.clone() } else { Vec::new() },
             python_coverage: plan
                 .machine

@@ -79,6 +79,11 @@ impl TryFrom<String> for IoPoint {
 }
 
 impl IoPoint {
+    /// Whether neither of its operations is on a file.
+    pub fn is_between_messages(&self) -> bool {
+        self.after.iter().chain([&self.before]).all(|operation| operation.io == Io::Send)
+    }
+
     /// As the kernel writes it.
     pub fn class(&self) -> String {
         let text = |it: &IoOperation| format!("{}:{}", ALL[it.io as usize].1, it.object);

@@ -381,8 +381,11 @@ impl Nemesis {
             orders,
         });
         if let Moment::Point { node, point } = &planned.when {
-            let place =
-                if struck.victims == [*node] { String::new() } else { format!(" when {node} is") };
+            let place = if struck.victims == [*node] {
+                String::new()
+            } else {
+                chaos_plan::faults::when_peer_is(*node)
+            };
             struck.what = format!("{}{place} {point}", struck.what);
         }
         self.record(fault, now, struck);

@@ -23,6 +23,8 @@ const PROBE: Nanos = Nanos::from_millis(30);
 const MILD: &str = "mild";
 const MILD_LASTS: Nanos = Nanos::from_secs(4);
 
+/// The time between a crash and a restart that waits for nothing.
+pub(super) const DOWNTIME: Nanos = Nanos::from_millis(10);
 pub(super) const LEADER: NodeRef = NodeRef::Spec(NodeSpec::Leader);
 pub(super) const ONE: NodeRef = NodeRef::Spec(NodeSpec::One);
 
@@ -76,9 +78,7 @@ impl<'a> Builder<'a> {
         let has_leaders = workload.target.server.as_ref().is_none_or(|it| it.reports_leaders());
         let mut least =
             if has_leaders || world.is_deterministic() { REACTION } else { BRIEF_REACTION };
-        if let Some(deadline) = workload.failover
-            && workload.sampling.has_churn()
-        {
+        if let Some(deadline) = workload.failover {
             // `availability` needs several attempts after the deadline.
             least = least.max(deadline * 2);
         }
@@ -118,8 +118,7 @@ impl<'a> Builder<'a> {
 
     /// A protocol's own properties and `one-leader` need operations that a run with only a few may lack.
     fn needs_ordinary_load(&self) -> bool {
-        self.workload.sampling.has_churn()
-            && !self.workload.is_external
+        !self.workload.is_external
             && self
                 .workload
                 .checks
@@ -159,12 +158,16 @@ impl<'a> Builder<'a> {
 
     pub(super) fn finish(mut self, seed: u64) -> Plan {
         self.end_mild_fault();
-        let bounds = self.steps.iter().filter_map(|step| match step.act {
-            _ if step.scaled => Some(LONGEST),
-            Act::Wait { time } | Act::Await { within: time, .. } => Some(time),
-            _ => None,
-        });
-        let limit = bounds.sum::<Nanos>().min(LONGEST);
+        let (mut fixed, mut bounds) = (Nanos::ZERO, Nanos::ZERO);
+        for step in &self.steps {
+            match step.act {
+                _ if step.scaled => bounds += LONGEST,
+                Act::Wait { time } => fixed += time,
+                Act::Await { within, .. } => bounds += within,
+                _ => {}
+            }
+        }
+        let limit = fixed + bounds.min(LONGEST);
         draw::with_script(self.workload, seed, self.steps, limit)
     }
 
@@ -197,6 +200,13 @@ impl Builder<'_> {
     /// Injects a fault into one of these replicas.
     pub(super) fn hit(&mut self, fault: &Fault, victim: NodeRef, among: Selection, name: &str) {
         self.inject(fault, Some(self.replica(victim, among)), name);
+    }
+
+    /// Injects a fault into each replica.
+    pub(super) fn hit_all(&mut self, fault: &Fault, name: &str) {
+        for node in self.faults.replicas.clone() {
+            self.hit(fault, NodeRef::Spec(NodeSpec::Node(node)), all(), name);
+        }
     }
 
     pub(super) fn replica(&self, which: NodeRef, mut among: Selection) -> Selection {

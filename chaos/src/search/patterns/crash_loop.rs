@@ -7,50 +7,17 @@
 //! The points are those that earlier runs have reached, so each crash loop finds new ones for later loops.
 
 use super::builder::{Builder, all, only};
-use crate::facts::machine_log::{Feature, Sighting};
 use crate::faults::NodeSpec;
+use crate::plan::IoPoint;
 use crate::plan::script::{Act, Condition, NodeRef, except};
-use crate::plan::{Io, IoPoint};
-use chaos_node::{Nanos, NodeId, Rng};
-use std::collections::BTreeMap;
+use chaos_node::{Nanos, Rng};
 
 const CRASHES_PER_EPISODE: usize = 5;
 /// The kernel waits for at most 32 points at a time.
-const MOST_POINTS: usize = 24;
-const MOST_KNOWN: usize = 5000;
+pub(super) const MOST_POINTS: usize = 24;
 const VICTIM: &str = "victim";
 
-/// The classes of points around operations on files, each with its highest count in one run.
-#[derive(Default)]
-pub(super) struct KnownPoints(BTreeMap<(IoPoint, NodeId), u32>);
-
-impl KnownPoints {
-    pub(super) fn add(&mut self, reached: &[Sighting]) {
-        for sighting in reached {
-            if let Feature::Point(point) = &sighting.feature
-                && point.after.iter().chain([&point.before]).any(|step| step.io != Io::Send)
-                && self.0.len() < MOST_KNOWN
-            {
-                let count = self.0.entry((point.clone(), sighting.node)).or_default();
-                *count = sighting.occurrence.max(*count);
-            }
-        }
-    }
-
-    /// Some of those that these nodes have reached, with their counts.
-    pub(super) fn sample(&self, nodes: &[NodeId], rng: &mut Rng) -> Vec<(IoPoint, u32)> {
-        let mut counts = BTreeMap::<IoPoint, u32>::new();
-        for ((point, _), count) in self.0.iter().filter(|((_, node), _)| nodes.contains(node)) {
-            *counts.entry(IoPoint { occurrence: 1, ..point.clone() }).or_default() += count;
-        }
-        let mut points = Vec::from_iter(counts);
-        rng.shuffle(&mut points);
-        points.truncate(MOST_POINTS);
-        points
-    }
-}
-
-pub(super) fn build(builder: &mut Builder<'_>, points: &[(IoPoint, u32)], episodes: u64) {
+pub(super) fn build(builder: &mut Builder<'_>, points: &[(IoPoint, u64)], episodes: u64) {
     let Some(crash) = builder.faults.crash() else { return };
     let has_peers = builder.faults.replicas.len() > 1;
     let mut unused = Vec::new();
@@ -87,7 +54,7 @@ pub(super) fn build(builder: &mut Builder<'_>, points: &[(IoPoint, u32)], episod
 }
 
 /// The next point that the run has not used, and some rarer ones, which the node may not reach at all.
-fn deal(points: &[(IoPoint, u32)], unused: &mut Vec<usize>, rng: &mut Rng) -> Vec<IoPoint> {
+fn deal(points: &[(IoPoint, u64)], unused: &mut Vec<usize>, rng: &mut Rng) -> Vec<IoPoint> {
     if unused.is_empty() {
         unused.extend(0..points.len());
         rng.shuffle(unused);

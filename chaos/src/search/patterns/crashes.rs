@@ -1,7 +1,7 @@
 //! The patterns that end with a restart, and with reading what should have survived it.
 
 use super::Pattern;
-use super::builder::{Builder, LEADER, ONE, all, only};
+use super::builder::{Builder, DOWNTIME, LEADER, ONE, all, only};
 use super::faults::Faults;
 use crate::faults::Fault;
 use crate::plan::script::{Condition, NodeRef, except};
@@ -12,7 +12,6 @@ const FAULTY: &str = "faulty";
 const SILENT: &str = "silent";
 /// Longer than the usual period of flushes in the background.
 const BACKGROUND: Nanos = Nanos::from_millis(1500);
-const DOWNTIME: Nanos = Nanos::from_millis(10);
 
 pub(super) const AFTER_ACKNOWLEDGEMENT: Pattern = Pattern {
     name: "crash after an acknowledgement",

@@ -1,8 +1,10 @@
-//! Churn without clients: each leader is absent until another node leads, however long its lease is, and then returns.
+//! Fault sequences for elections without clients.
 
 use super::builder::{Builder, LEADER, all};
-use crate::faults::ladder;
-use crate::plan::script::{Act, Condition, FAILOVER, except};
+use crate::faults::{NodeSpec, ladder};
+use crate::plan::script::{Act, Condition, FAILOVER, NodeRef, Selection, except};
+use crate::search::listed::long_outage;
+use crate::search::situation::{Episode, Victim, Watch};
 use crate::world::WorldKind;
 use chaos_node::Nanos;
 
@@ -10,6 +12,7 @@ const OLD: &str = "old";
 /// An idle cluster takes little CPU time to get this far in an exact run.
 const LONGEST_LEASE: Nanos = Nanos::from_secs(330);
 
+/// Churn: each leader is absent until another node leads, however long its lease is, and then returns.
 pub(super) fn build(builder: &mut Builder<'_>, world: WorldKind, turn: u64) {
     let least = if world.is_deterministic() { LONGEST_LEASE } else { Nanos::ZERO };
     let within = builder.reaction.max(least);
@@ -33,4 +36,31 @@ pub(super) fn build(builder: &mut Builder<'_>, world: WorldKind, turn: u64) {
         builder.wait(time);
         builder.scale_last();
     }
+}
+
+/// Without requests, only an election makes nodes work. So the role first stays away until its leases have expired.
+pub(super) fn at_point(builder: &mut Builder<'_>, episode: &Episode, watch: &Watch) {
+    let outage = long_outage(builder.workload, episode.lasts);
+    let may_hit_all = builder.faults.crash_of_all().is_some();
+    match builder.faults.kill() {
+        Some(kill) if may_hit_all => builder.hit_all(&kill, OLD),
+        Some(kill) => builder.hit(&kill, LEADER, all(), OLD),
+        None => {}
+    }
+    builder.wait(outage);
+    // The fault hits only the one that reaches the point first.
+    let victims = if may_hit_all && watch.peer.is_none() { NodeSpec::All } else { NodeSpec::One };
+    let on = builder.replica(NodeRef::Spec(victims), all());
+    let of = match watch.peer {
+        Some(Victim::Node(node)) => {
+            Selection { nodes: vec![NodeRef::Spec(NodeSpec::Node(node))], ..all() }
+        }
+        _ => on.clone(),
+    };
+    builder.push(Act::Watch { of, points: vec![watch.point.clone()] });
+    builder.end(OLD);
+    builder.wait(outage);
+    builder.inject(&episode.fault, Some(on), OLD);
+    builder.wait(episode.lasts);
+    builder.end(OLD);
 }

@@ -1,142 +1,156 @@
-//! The runs of the [list](crate::search::list): several episodes, each with one fault and a check of health after it.
+//! The script of a run with several episodes, each with one fault and a check of health after it.
 //!
 //! The script ends at a check that fails, so no later restart repairs the damage before the run is checked.
 
-use super::builder::{Builder, LEADER, all, only};
+use super::builder::{Builder, DOWNTIME, LEADER, all, only};
 use super::faults::{Faults, is_disk_error};
-use super::{CHURN_CLIENTS, COLD_KEYS, has_cold_keys};
-use crate::faults::Fault;
-use crate::faults::reset::{Reset, ResetStage};
-use crate::network::Ppm;
-use crate::plan::script::{Act, Condition, NodeRef, except};
-use crate::plan::{IoPoint, Plan, PlannedOperation};
-use crate::search::situation::{Data, Load, Moment, Setting, Victim};
-use crate::workload::{Workload, draw};
-use crate::world::WorldKind;
+use super::{CHURN_CLIENTS, COLD_KEYS, elections, has_cold_keys, replicas};
+use crate::client::padding;
+use crate::faults::NodeSpec;
+use crate::plan::script::{Act, Condition, NodeRef, Selection, except};
+use crate::plan::{Plan, PlannedOperation};
+use crate::search::situation::{Data, Episode, Load, Moment, Victim, Watch};
+use crate::search::state::State;
+use crate::workload::draw;
 use chaos_node::{Nanos, Rng};
 
 /// More than the connections of a usual pool.
 const SATURATING_CLIENTS: u16 = 32;
-/// Longer than two periods of a timer that fires every minute.
-const IDLE_TIME: Nanos = Nanos::from_secs(130);
 /// Between two operations of a light load.
 const LIGHT_GAP: Nanos = Nanos::from_secs(1);
 /// Under the usual load, the time between two operations grows to this fraction of the fault's length so far.
 const SLOWDOWN: u64 = 12;
-/// The writes of a run with much data.
-const MANY_WRITES: u64 = 2000;
 /// The writes that a replica misses, or that are to cause a compaction.
 const SOME_WRITES: u64 = 96;
-const DOWNTIME: Nanos = Nanos::from_millis(10);
 /// A node without clients may never listen.
 const LONGEST_START: Nanos = Nanos::from_secs(10);
 
 const CRASHED: &str = "crashed";
 const VICTIM: &str = "victim";
 
-pub(in crate::search) struct Episode {
-    pub fault: Fault,
-    pub victim: Victim,
-    pub lasts: Nanos,
-    pub moment: Moment,
-    /// Unless this is empty, the fault waits for one of them from its moment on.
-    pub points: Vec<IoPoint>,
-    /// The crash that follows a disk error.
-    pub crash: Option<Fault>,
-}
-
-/// `value_size` is the largest that the program accepts.
-pub(in crate::search) fn plan(
-    workload: &Workload,
-    setting: Setting,
-    value_size: u32,
-    episodes: &[Episode],
-    seed: u64,
-) -> Option<Plan> {
-    let mut workload = draw::choose(workload, seed);
+pub(in crate::search) fn plan(state: &State, episodes: &[Episode], seed: u64) -> Option<Plan> {
+    let (mut workload, first) = (draw::choose(&state.workload, seed), episodes[0].situation);
+    let (data, load) = first.setting();
     if has_cold_keys(&workload) {
-        workload.cold_keys = COLD_KEYS[1];
+        workload.cold_keys = COLD_KEYS[usize::from(episodes.len() > 2)];
     }
-    if setting.load == Load::Saturated {
+    if load == Load::Saturated {
         // Each client program is a process with a pool of its own.
         let clients =
             if workload.target.has_client_program() { CHURN_CLIENTS } else { SATURATING_CLIENTS };
         workload.clients = workload.clients.max(clients);
     }
-    workload.max_value_size.get_or_insert(value_size.min(setting.max_value_size()));
-    let faults = Faults::sample(
-        &workload,
-        WorldKind::Exact,
-        setting.role,
-        &mut Rng::stream(seed, "episodes"),
-    );
-    let builder = Builder::new(&workload, WorldKind::Exact, faults, seed)?;
-    let mut run = Run { builder, setting };
+    // Runs with more operations have shorter values.
+    workload.max_value_size.get_or_insert(state.value_size.min(match (data, load) {
+        (Data::Long, Load::Saturated) => padding::MAX_SIZE / 32,
+        (Data::Long, Load::Usual) if episodes.len() > 1 => padding::MAX_SIZE / 4,
+        (Data::Long, _) => padding::MAX_SIZE,
+        (Data::Writes(_), _) => padding::MAX_SIZE / 500,
+        _ => 0,
+    }));
+    let (role, rng) = (state.faults[first.fault].role, &mut Rng::stream(seed, "episodes"));
+    let faults = Faults::sample(&workload, state.world, role, rng);
+    let mut run = Run { builder: Builder::new(&workload, state.world, faults, seed)?, load, data };
     for (index, episode) in (0..).zip(episodes) {
-        let name = format!(
-            "{} {}, {}, {}",
-            episode.fault.kind(),
-            episode.moment,
-            setting.load,
-            setting.data
-        );
-        let name = if episode.points.is_empty() { &name } else { "fault at an I/O point" };
-        run.builder.mark(name, index, episodes.len() as u64);
-        let mut operations = run.builder.lasting_writes(2);
-        operations.extend(run.builder.mixed(2));
-        run.builder.work(operations, all());
-        if episode.points.is_empty() {
-            if index == 0 {
-                run.prepare();
+        run.builder.mark(&episode.name, index, episodes.len() as u64);
+        match &episode.watch {
+            Some(watch) if workload.target.is_election() => {
+                elections::at_point(&mut run.builder, episode, watch);
             }
-            run.outage(episode);
-        } else {
-            run.at_point(episode);
+            _ => run.play(episode),
         }
-        run.check_health(episode);
     }
-    Some(run.builder.finish(seed))
+    let mut plan = run.builder.finish(seed);
+    if data == Data::Empty {
+        (plan.baseline.starts_empty, plan.baseline.operations) = (true, Vec::new());
+    }
+    Some(plan)
 }
 
 struct Run<'a> {
     builder: Builder<'a>,
-    setting: Setting,
+    load: Load,
+    /// What the next episode has to store first.
+    data: Data,
 }
 
 impl Run<'_> {
-    /// Writes the data of the setting, and idles for its time.
-    fn prepare(&mut self) {
-        if self.setting.data == Data::Much {
-            let writes = self.writes(MANY_WRITES);
-            self.builder.work(writes, all());
+    fn play(&mut self, episode: &Episode) {
+        if self.data == Data::Empty {
+            self.load = Load::Idle;
+        } else {
+            self.work();
         }
-        if self.setting.load == Load::Idle {
-            self.builder.wait(IDLE_TIME);
+        match &episode.watch {
+            Some(watch) => self.at_point(episode, watch),
+            None => self.outage(episode),
+        }
+        self.check_health(episode);
+        if episode.situation.data == Data::Empty {
+            self.work();
+        }
+        if episode.needs_victim
+            && self.builder.faults.spare() > 0
+            && episode.victim != Victim::Own
+            && let Some(outage) = self.builder.faults.silence()
+        {
+            self.builder.push(Act::Pattern { name: episode.name.clone() });
+            replicas::needs(&mut self.builder, &outage, VICTIM);
+        }
+    }
+
+    fn work(&mut self) {
+        let mut operations = self.builder.lasting_writes(2);
+        operations.extend(self.builder.mixed(2));
+        self.builder.work(operations, all());
+    }
+
+    fn store(&mut self, data: Data, at: Selection) {
+        match data {
+            Data::Writes(count) => {
+                let writes = self.writes(count);
+                self.builder.work(writes, at);
+            }
+            Data::Aged(time) => {
+                self.builder.wait(time);
+                // The fault could repair what idleness has broken.
+                self.builder.await_service(&at);
+            }
+            Data::Tiny | Data::Empty | Data::Long => {}
         }
     }
 
     fn outage(&mut self, episode: &Episode) {
+        let data = std::mem::take(&mut self.data);
+        // A follower misses the writes, so that it needs a snapshot.
+        let falls_behind = matches!((data, episode.victim), (Data::Writes(_), Victim::Follower))
+            && self.builder.faults.spare() > 0;
+        if !falls_behind {
+            self.store(data, all());
+        }
         let mut victim = reference(episode.victim);
-        if episode.moment.follows_crash() && self.crash_first(&mut victim) {
+        if episode.situation.moment.follows_crash() && self.crash_first(&mut victim) {
             self.builder.end(CRASHED);
             self.await_moment(episode);
-        } else if matches!(self.setting.load, Load::Usual | Load::Saturated) {
+        } else if matches!(self.load, Load::Usual | Load::Saturated) {
             let operations =
                 self.concurrent_operations(2 * u64::from(self.builder.workload.clients));
             self.builder.load(operations, all());
             let within = self.builder.workload.timeouts.operation;
             self.builder.await_at_most(Condition::Operations(3), all(), within);
         }
-        for fault in at_moment(&episode.fault, episode.moment) {
+        for fault in episode.companion.iter().chain([&episode.fault]) {
             match episode.victim {
-                Victim::Own => self.builder.inject(&fault, None, VICTIM),
-                Victim::Leader | Victim::Follower => {
-                    self.builder.hit(&fault, victim, all(), VICTIM);
-                }
+                Victim::Own => self.builder.inject(fault, None, VICTIM),
+                Victim::Role => self.builder.hit_all(fault, VICTIM),
+                _ => self.builder.hit(fault, victim, all(), VICTIM),
             }
             victim = NodeRef::Named(VICTIM.to_owned());
         }
         self.keep_up_load(episode);
+        if falls_behind {
+            self.store(data, except(&[VICTIM]));
+        }
         self.builder.end(VICTIM);
     }
 
@@ -149,7 +163,7 @@ impl Run<'_> {
         if *victim == NodeRef::Follower {
             let writes = self.writes(SOME_WRITES);
             self.builder.work(writes, except(&[CRASHED]));
-        } else if self.builder.workload.nodes > 1 && self.setting.load != Load::Idle {
+        } else if self.builder.workload.nodes > 1 && self.load != Load::Idle {
             // Its peers notice the crash when they use their connections.
             let operations = self.concurrent_operations(self.builder.workload.clients.into());
             self.builder.load(operations, all());
@@ -163,7 +177,7 @@ impl Run<'_> {
 
     /// Most servers read their files before they open their port, and join their peers after.
     fn await_moment(&mut self, episode: &Episode) {
-        let within = match episode.moment {
+        let within = match episode.situation.moment {
             Moment::Recovery => self.builder.workload.recovery.min(LONGEST_START),
             _ if episode.fault.kills() => self.builder.up_to(1000),
             _ => return,
@@ -173,7 +187,7 @@ impl Run<'_> {
 
     /// Sends the operations of the setting for as long as the fault lasts.
     fn keep_up_load(&mut self, episode: &Episode) {
-        let (workload, load) = (self.builder.workload, self.setting.load);
+        let (workload, load) = (self.builder.workload, self.load);
         let clients = u64::from(workload.clients);
         let (mut operations, lasts) = match load {
             // The fault has no effect without a request.
@@ -201,17 +215,23 @@ impl Run<'_> {
         }
         self.builder.load(operations, all());
         self.builder.wait(lasts);
-        if episode.moment == Moment::Restart && is_disk_error(&episode.fault) {
+        if episode.situation.moment == Moment::Restart && is_disk_error(&episode.fault) {
             self.builder.await_at_most(Condition::Listening, only(VICTIM), LIGHT_GAP * 2);
         }
     }
 
     /// If the node reaches no point, the fault follows the last write.
-    fn at_point(&mut self, episode: &Episode) {
-        let mut victim = reference(episode.victim);
-        let restarts = episode.moment.follows_crash() && self.crash_first(&mut victim);
-        let of = self.builder.replica(victim.clone(), all());
-        self.builder.push(Act::Watch { of, points: episode.points.clone() });
+    fn at_point(&mut self, episode: &Episode, watch: &Watch) {
+        // A restart leads to the rare points of a follower, and to those of the clients of a service.
+        let watches_follower = watch.peer == Some(Victim::Follower);
+        let mut node = reference(if watches_follower { Victim::Follower } else { episode.victim });
+        let restarts = episode.situation.moment.follows_crash() && self.crash_first(&mut node);
+        let of = match watch.peer {
+            Some(peer @ Victim::Node(_)) => Selection { nodes: vec![reference(peer)], ..all() },
+            _ => self.builder.replica(node.clone(), all()),
+        };
+        let victim = if watches_follower { LEADER } else { node };
+        self.builder.push(Act::Watch { of, points: vec![watch.point.clone()] });
         if restarts {
             self.builder.end(CRASHED);
             self.builder.await_listening(only(CRASHED));
@@ -220,11 +240,11 @@ impl Run<'_> {
         let mut operations = self.builder.mixed(8);
         operations.extend(self.writes(SOME_WRITES));
         self.builder.work(operations, all());
-        self.prepare();
+        self.store(self.data, all());
         self.builder.wait(LIGHT_GAP);
         self.builder.hit(&episode.fault, victim, all(), VICTIM);
         self.builder.load(Vec::new(), all());
-        self.builder.wait(DOWNTIME);
+        self.builder.wait(if watch.peer.is_some() { episode.lasts } else { DOWNTIME });
         self.builder.end(VICTIM);
     }
 
@@ -249,14 +269,17 @@ impl Run<'_> {
         self.builder.await_with_writes(Condition::Writes(1), &key, &all());
     }
 
-    /// The first and the last are not overwritten.
+    /// The first, the last and a few between them are not overwritten.
     fn writes(&mut self, count: u64) -> Vec<PlannedOperation> {
-        let mut writes = self.builder.lasting_writes(1);
-        for _ in 2..count {
-            let key = self.builder.hot_key();
-            writes.push(self.builder.write(&key));
+        let mut writes = Vec::new();
+        for index in 0..count {
+            if index % SOME_WRITES.max(count / 8) == 0 || index + 1 == count {
+                writes.extend(self.builder.lasting_writes(1));
+            } else {
+                let key = self.builder.hot_key();
+                writes.push(self.builder.write(&key));
+            }
         }
-        writes.extend(self.builder.lasting_writes(1));
         writes
     }
 
@@ -264,7 +287,7 @@ impl Run<'_> {
     fn concurrent_operations(&mut self, count: u64) -> Vec<PlannedOperation> {
         let mut operations = Vec::new();
         for _ in 0..count {
-            if self.setting.load != Load::Saturated || self.builder.one_in(4) {
+            if self.load != Load::Saturated || self.builder.one_in(4) {
                 operations.extend(self.builder.mixed(1));
             } else {
                 let key = self.builder.hot_key();
@@ -276,21 +299,9 @@ impl Run<'_> {
 }
 
 fn reference(victim: Victim) -> NodeRef {
-    if victim == Victim::Follower { NodeRef::Follower } else { LEADER }
-}
-
-/// The forms of a fault that are injected together.
-fn at_moment(fault: &Fault, moment: Moment) -> Vec<Fault> {
-    let staged =
-        |reset: &Reset, stage, share| Reset { at: Some(stage), share, ..reset.clone() }.into();
-    match (fault, moment) {
-        // The plain form makes peers open new connections.
-        (Fault::Reset(reset), Moment::Handshake) => {
-            vec![fault.clone(), staged(reset, ResetStage::Handshake, Ppm(500_000))]
-        }
-        (Fault::Reset(reset), Moment::Response) => {
-            vec![staged(reset, ResetStage::MidMessage, reset.share)]
-        }
-        _ => vec![fault.clone()],
+    match victim {
+        Victim::Follower => NodeRef::Follower,
+        Victim::Node(node) => NodeRef::Spec(NodeSpec::Node(node)),
+        Victim::Leader | Victim::Role | Victim::Own => LEADER,
     }
 }

@@ -20,7 +20,7 @@ pub(super) struct Faults {
     /// The kind of the run's crashes.
     crash: Option<&'static str>,
     /// Whether outages may be crashes. A node that keeps running costs no restart, and still believes that it leads.
-    has_restarts: bool,
+    pub(super) has_restarts: bool,
     pub(super) disk_errors: Vec<Fault>,
     /// Those that widen windows without taking a node down. They have their own victims.
     pub(super) mild: Vec<Fault>,
@@ -69,10 +69,6 @@ impl Faults {
             of_any.iter().filter(|it| is_disk_error(it)).cloned().collect();
         rng.shuffle(&mut disk_errors);
         Faults { replicas: nodes, of_any, of_all, crash, has_restarts, disk_errors, mild }
-    }
-
-    pub(super) fn avoid_restarts(&mut self) {
-        self.has_restarts = false;
     }
 
     pub(super) fn prefer_power_cut(&mut self) {

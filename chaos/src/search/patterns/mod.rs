@@ -18,31 +18,22 @@ mod replicas;
 #[cfg(test)]
 mod tests;
 
-use super::rotation::{Rotation, Share};
-use super::{Slot, Strategy};
-use crate::facts::machine_log::Sighting;
-use crate::faults::upgrade;
-use crate::plan::{Plan, Property};
+use super::limits;
+use crate::plan::{IoPoint, Plan, Property};
 use crate::workload::{Workload, draw};
 use crate::world::WorldKind;
 use builder::Builder;
-use chaos_node::{Nanos, NodeId, Rng};
-use crash_loop::KnownPoints;
+use chaos_node::{NodeId, Rng};
 use faults::Faults;
 
-const NAME: &str = "patterns";
-
-/// An outage that outlasts the usual leases and sessions.
-pub(super) const MINUTES: Nanos = Nanos::from_secs(8 * 60);
-/// One in so many exact runs of the deck has such an outage, and another has a replica that is far behind.
-const MINUTES_EVERY: u64 = 24;
+pub(super) const NAME: &str = "patterns";
 
 /// Operations wait at deposed leaders, and each occupies a client.
 const CHURN_CLIENTS: u16 = 12;
 
 const COLD_KEYS: [u16; 3] = [20, 40, 60];
 
-const DECK: [&Pattern; 5] = [
+pub(super) const DECK: [&Pattern; 5] = [
     &replicas::FAILOVER,
     &crashes::AFTER_ACKNOWLEDGEMENT,
     &replicas::CATCH_UP,
@@ -51,7 +42,7 @@ const DECK: [&Pattern; 5] = [
 ];
 
 pub(super) struct Pattern {
-    pub(super) name: &'static str,
+    name: &'static str,
     /// How often a run repeats it. Those that restart no node are cheap.
     rounds: u64,
     is_possible: fn(&Faults) -> bool,
@@ -59,50 +50,31 @@ pub(super) struct Pattern {
     build: fn(&mut Builder<'_>),
 }
 
-struct Patterns {
-    workload: Workload,
-    world: WorldKind,
-    rotation: Rotation,
-    /// None without crash loops.
-    points: Option<KnownPoints>,
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Family {
+    Churn,
+    CrashLoop,
+    /// The other patterns, in turn.
+    Deck,
 }
 
-/// It outlasts two rounds of five-minute retries.
-pub(super) fn longest_outage(workload: &Workload) -> Nanos {
-    if workload.sampling.has_churn() { Nanos::from_secs(11 * 60) } else { MINUTES }
+pub(super) struct Patterns<'a> {
+    pub workload: &'a Workload,
+    pub world: WorldKind,
+    /// For crash loops: classes of points on files, each with its role and its count.
+    pub points: &'a [(NodeId, IoPoint, u64)],
 }
 
-/// Whether the workload leaves the timing of faults to chaos.
-fn is_open(workload: &Workload, world: WorldKind) -> bool {
-    let has_timetable =
-        !workload.has_default_duration || workload.calm > Nanos::ZERO || workload.checks_rates();
-    // A workload with a new version is about that version.
-    let upgrades = workload.faults.iter().any(|source| source.kind == upgrade::KIND.name);
-    let has_commands = workload.target.server.as_ref().is_some_and(|it| it.tests.is_some());
-    workload.sampling.has_patterns()
-        && (world != WorldKind::Sim || workload.sampling.has_churn())
-        && !(has_timetable || upgrades || has_commands)
-}
-
-/// Whether a workload gets the patterns of the deck.
-pub(super) fn exist(workload: &Workload, world: WorldKind) -> bool {
-    is_open(workload, world)
-        && !workload.target.is_clientless()
-        && workload.operations.iter().any(|(operation, weight)| *weight > 0 && !operation.reads)
-        && sample(workload, world, Share::Deck, &mut Rng::new(0)).is_some()
-}
-
-pub(super) fn has_churn(workload: &Workload, world: WorldKind) -> bool {
-    workload.sampling.has_churn()
-        && (exist(workload, world) || (is_open(workload, world) && workload.target.is_election()))
-        && sample(workload, world, Share::Churn, &mut Rng::new(0)).is_some()
-}
-
-pub(super) fn has_crash_loops(workload: &Workload, world: WorldKind) -> bool {
-    workload.sampling.has_churn()
-        && world == WorldKind::Exact
-        && workload.is_external
-        && exist(workload, world)
+impl Family {
+    pub(super) fn applies(self, workload: &Workload, world: WorldKind) -> bool {
+        let limit = match self {
+            Family::Churn if workload.target.is_election() => limits::of_scripts(workload),
+            _ => limits::of_episodes(workload),
+        };
+        limit.is_none()
+            && (self != Family::CrashLoop || (world == WorldKind::Exact && workload.is_external))
+            && sample(workload, world, self, &mut Rng::new(0)).is_some()
+    }
 }
 
 pub(super) fn reports_leaders(workload: &Workload) -> bool {
@@ -113,14 +85,14 @@ pub(super) fn reports_leaders(workload: &Workload) -> bool {
 }
 
 /// The faults for one role that suits these patterns. Each node is equally likely to be among their victims.
-fn sample(workload: &Workload, world: WorldKind, share: Share, rng: &mut Rng) -> Option<Faults> {
+fn sample(workload: &Workload, world: WorldKind, family: Family, rng: &mut Rng) -> Option<Faults> {
     let mut nodes: Vec<NodeId> = (1..=workload.nodes).map(NodeId).collect();
     rng.shuffle(&mut nodes);
     let mut all = nodes.into_iter().map(|node| Faults::sample(workload, world, node, rng));
-    all.find(|faults| match share {
-        Share::Churn if workload.target.is_election() => faults.has_outage(),
+    all.find(|faults| match family {
+        Family::Churn if workload.target.is_election() => faults.has_outage(),
         // Among other services, replicas without a leader are mostly stateless.
-        Share::Churn => {
+        Family::Churn => {
             let are_all = faults.replicas.len() == usize::from(workload.nodes);
             let has_log = workload.checks.contains(&Property::STATE_MACHINE_SAFETY);
             let fails_over = reports_leaders(workload)
@@ -128,49 +100,13 @@ fn sample(workload: &Workload, world: WorldKind, share: Share, rng: &mut Rng) ->
                     && (workload.is_external || has_log || workload.profile.spare.is_some()));
             faults.has_outage() && faults.spare() > 0 && fails_over
         }
-        Share::CrashLoop => faults.crash().is_some(),
+        Family::CrashLoop => faults.crash().is_some(),
         _ => !possible(faults).is_empty(),
     })
 }
 
 fn has_cold_keys(workload: &Workload) -> bool {
     (workload.cold_write().is_some() || workload.may_move_on()) && !workload.target.is_clientless()
-}
-
-/// Other models keep each write, and their reads would grow.
-fn may_flood(workload: &Workload) -> bool {
-    workload.has_default_rate && workload.cold_write().is_some()
-}
-
-/// The patterns of which the list has one run each. The first of the deck have had early turns, so they come later.
-pub(super) fn listed(workload: &Workload) -> Vec<&'static Pattern> {
-    let mut all = DECK.to_vec();
-    all.rotate_left(2);
-    all.extend(may_flood(workload).then_some(&replicas::FAR_BEHIND));
-    all.extend((!workload.target.has_roles()).then_some(&replicas::LONG_OUTAGE));
-    all.retain(|pattern| faults_for(workload, pattern, &mut Rng::new(0)).is_some());
-    all
-}
-
-fn faults_for(workload: &Workload, pattern: &Pattern, rng: &mut Rng) -> Option<Faults> {
-    let nodes = (1..=workload.nodes).rev().map(NodeId);
-    nodes
-        .map(|node| Faults::sample(workload, WorldKind::Exact, node, rng))
-        .find(pattern.is_possible)
-}
-
-pub(super) fn listed_plan(
-    workload: &Workload,
-    pattern: &'static Pattern,
-    seed: u64,
-) -> Option<Plan> {
-    let (mut workload, rng) = (draw::choose(workload, seed), &mut Rng::stream(seed, NAME));
-    if has_cold_keys(&workload) {
-        workload.cold_keys = COLD_KEYS[1];
-    }
-    let faults = faults_for(&workload, pattern, rng)?;
-    let builder = Builder::new(&workload, WorldKind::Exact, faults, seed)?;
-    Some(repeat(builder, pattern, false, rng)?.finish(seed))
 }
 
 /// Repeats a pattern, and ends with another.
@@ -201,68 +137,26 @@ fn possible(faults: &Faults) -> Vec<&'static Pattern> {
     DECK.into_iter().filter(|pattern| (pattern.is_possible)(faults)).collect()
 }
 
-pub(super) fn open(workload: &Workload, world: WorldKind) -> Option<Box<dyn Strategy>> {
-    Some(Box::new(Patterns::open(workload, world)?))
-}
-
 /// The plans with patterns for the simulator by their seeds, outside a campaign.
 pub(crate) fn simulated(workload: &Workload) -> Option<impl Fn(u64) -> Option<Plan>> {
-    let patterns = Patterns::open(workload, WorldKind::Sim)?;
-    Some(move |seed: u64| {
-        let share = if seed.is_multiple_of(2) { Share::Churn } else { Share::Deck };
-        patterns.plan(share, seed / 2, seed)
+    Family::Deck.applies(workload, WorldKind::Sim).then_some(move |seed: u64| {
+        let patterns = Patterns { workload, world: WorldKind::Sim, points: &[] };
+        let family = if seed.is_multiple_of(2) { Family::Churn } else { Family::Deck };
+        patterns.plan(family, seed / 2, seed)
     })
 }
 
-impl Strategy for Patterns {
-    fn name(&self) -> &'static str {
-        NAME
-    }
-
-    fn claims(&self, slot: Slot) -> bool {
-        !matches!(self.rotation.share(slot.index), Share::Seed | Share::Child)
-    }
-
-    fn observes(&self) -> bool {
-        self.points.is_some()
-    }
-
-    fn depends(&self, slot: Slot) -> bool {
-        self.rotation.share(slot.index) == Share::CrashLoop
-    }
-
-    fn observe(&mut self, _: &Plan, reached: &[Sighting]) {
-        if let Some(points) = &mut self.points {
-            points.add(reached);
-        }
-    }
-
-    fn propose(&mut self, Slot { index, seed, .. }: Slot) -> Option<(Plan, Option<u64>)> {
-        Some((self.plan(self.rotation.share(index), self.rotation.turn(index), seed)?, None))
-    }
-}
-
-impl Patterns {
-    fn open(workload: &Workload, world: WorldKind) -> Option<Patterns> {
-        (has_churn(workload, world) || exist(workload, world)).then(|| Patterns {
-            workload: workload.clone(),
-            world,
-            rotation: Rotation::of(workload, world),
-            points: has_crash_loops(workload, world).then(KnownPoints::default),
-        })
-    }
-
-    /// `turn` counts the earlier runs of this share.
-    fn plan(&self, share: Share, turn: u64, seed: u64) -> Option<Plan> {
-        let (mut workload, rng) =
-            (draw::choose(&self.workload, seed), &mut Rng::stream(seed, NAME));
+impl Patterns<'_> {
+    /// `turn` counts the earlier runs of this family.
+    pub(super) fn plan(&self, family: Family, turn: u64, seed: u64) -> Option<Plan> {
+        let (mut workload, rng) = (draw::choose(self.workload, seed), &mut Rng::stream(seed, NAME));
         if has_cold_keys(&workload) {
             workload.cold_keys = *rng.pick(&COLD_KEYS)?;
         }
-        let own = match share {
-            Share::Churn => self.churn(workload.clone(), turn, seed, rng),
-            Share::CrashLoop => self.crash_loop(&workload, turn, seed, rng),
-            _ => return self.deck(&workload, turn, seed, rng),
+        let own = match family {
+            Family::Churn => self.churn(workload.clone(), turn, seed, rng),
+            Family::CrashLoop => return self.crash_loop(&workload, turn, seed, rng),
+            Family::Deck => return self.deck(&workload, turn, seed, rng),
         };
         if own.is_some() || workload.target.is_clientless() {
             return own;
@@ -279,7 +173,7 @@ impl Patterns {
         if workload.has_default_clients && workload.checks.contains(&Property::LINEARIZABLE) {
             workload.clients = workload.clients.max(CHURN_CLIENTS);
         }
-        let faults = sample(&workload, self.world, Share::Churn, rng)?;
+        let faults = sample(&workload, self.world, Family::Churn, rng)?;
         let mut builder = Builder::new(&workload, self.world, faults, seed)?;
         if workload.target.is_election() {
             elections::build(&mut builder, self.world, turn);
@@ -289,43 +183,31 @@ impl Patterns {
         Some(builder.finish(seed))
     }
 
-    /// None if the sampled role has written no file so far.
+    /// None if no node has written a file so far.
     fn crash_loop(&self, workload: &Workload, turn: u64, seed: u64, rng: &mut Rng) -> Option<Plan> {
-        let faults = sample(workload, self.world, Share::CrashLoop, rng)?;
-        let points = self.points.as_ref()?.sample(&faults.replicas, rng);
-        if points.is_empty() {
-            return None;
-        }
+        let role = rng.pick(self.points)?.0;
+        let own = self.points.iter().filter(|(other, ..)| *other == role);
+        let mut points = Vec::from_iter(own.map(|(_, point, count)| (point.clone(), *count)));
+        rng.shuffle(&mut points);
+        points.truncate(crash_loop::MOST_POINTS);
+        let faults = Faults::sample(workload, self.world, role, rng);
+        faults.crash()?;
         let mut builder = Builder::new(workload, self.world, faults, seed)?;
         crash_loop::build(&mut builder, &points, (turn + 1).min(4));
         Some(builder.finish(seed))
     }
 
     fn deck(&self, workload: &Workload, turn: u64, seed: u64, rng: &mut Rng) -> Option<Plan> {
-        let mut faults = sample(workload, self.world, Share::Deck, rng)?;
+        let mut faults = sample(workload, self.world, Family::Deck, rng)?;
         let deck = possible(&faults);
-        let mut own = deck[turn as usize % deck.len()];
-        if self.world == WorldKind::Exact
-            && turn % MINUTES_EVERY == MINUTES_EVERY - 1
-            && (replicas::LONG_OUTAGE.is_possible)(&faults)
-        {
-            own = &replicas::LONG_OUTAGE;
-        }
-        if workload.sampling.has_churn()
-            && self.world == WorldKind::Exact
-            && turn % MINUTES_EVERY == MINUTES_EVERY / 2
-            && may_flood(workload)
-            && (replicas::FAR_BEHIND.is_possible)(&faults)
-        {
-            own = &replicas::FAR_BEHIND;
-        }
-        // Only a power cut can lose what was just written, so this pattern has it first.
-        if own.name == crashes::AFTER_ACKNOWLEDGEMENT.name && turn < deck.len() as u64 {
-            faults.prefer_power_cut();
-        }
-        // A restart may cost more than all else in a run, and a short campaign should get far.
+        let own = deck[turn as usize % deck.len()];
         if turn < deck.len() as u64 {
-            faults.avoid_restarts();
+            // A restart may cost more than all else in a run, and a short campaign should get far.
+            faults.has_restarts = false;
+            // Only a power cut can lose what was just written, so this pattern has it first.
+            if own.name == crashes::AFTER_ACKNOWLEDGEMENT.name {
+                faults.prefer_power_cut();
+            }
         }
         let builder = Builder::new(workload, self.world, faults, seed)?;
         Some(repeat(builder, own, turn == 0, rng)?.finish(seed))

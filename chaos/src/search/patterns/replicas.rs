@@ -1,8 +1,8 @@
 //! The patterns in which some replicas must do without another.
 
+use super::Pattern;
 use super::builder::{Builder, LEADER, ONE, all, leader, only};
 use super::faults::Faults;
-use super::{Pattern, longest_outage};
 use crate::faults::{Fault, NodeSpec};
 use crate::plan::script::{Act, Condition, NodeRef, except};
 use crate::plan::{PlannedOperation, Property};
@@ -19,13 +19,6 @@ pub(super) const FAILOVER: Pattern =
 /// A replica falls behind, returns, and is then part of the only majority.
 pub(super) const CATCH_UP: Pattern =
     Pattern { name: "catch-up", rounds: 3, build: catch_up, ..FAILOVER };
-
-pub(super) const LONG_OUTAGE: Pattern =
-    Pattern { name: "long outage", rounds: 1, build: long_outage, ..FAILOVER };
-
-/// A replica misses more writes than production systems keep in their logs, so it needs a snapshot.
-pub(super) const FAR_BEHIND: Pattern =
-    Pattern { name: "far behind", rounds: 1, build: far_behind, ..FAILOVER };
 
 fn failover(builder: &mut Builder<'_>) {
     let Some(outage) = builder.faults.outage(&mut builder.rng) else { return };
@@ -139,7 +132,7 @@ fn catch_up(builder: &mut Builder<'_>) {
 }
 
 /// Leaves only a majority with the node of this name, or only that node of two.
-fn needs(builder: &mut Builder<'_>, outage: &Fault, name: &str) {
+pub(super) fn needs(builder: &mut Builder<'_>, outage: &Fault, name: &str) {
     let mut names = vec![name.to_owned()];
     let victim = if builder.one_in(4) { ONE } else { LEADER };
     for number in 1..=builder.faults.spare().max(1) {
@@ -171,42 +164,6 @@ fn needs(builder: &mut Builder<'_>, outage: &Fault, name: &str) {
         builder.end(name);
     }
     builder.await_listening(all());
-}
-
-fn far_behind(builder: &mut Builder<'_>) {
-    let Some(outage) = builder.faults.outage(&mut builder.rng) else { return };
-    builder.hit(
-        &builder.faults.crash().unwrap_or(outage.clone()),
-        NodeRef::Follower,
-        all(),
-        BEHIND,
-    );
-    let (others, key) = (except(&[BEHIND]), builder.hot_key());
-    builder.await_with_writes(Condition::Writes(1), &key, &others);
-    let count = if builder.one_in(2) { 2500 } else { 12_000 };
-    // Nothing overwrites the first ones, or the log after the snapshot would repair what that has lost.
-    let lasting = u64::from(builder.workload.cold_keys);
-    let mut writes = builder.lasting_writes(lasting);
-    for _ in lasting..count {
-        let key = builder.hot_key();
-        writes.push(builder.write(&key));
-    }
-    builder.work(writes, others);
-    builder.end(BEHIND);
-    builder.await_listening(only(BEHIND));
-    needs(builder, &outage, BEHIND);
-}
-
-fn long_outage(builder: &mut Builder<'_>) {
-    let Some(outage) = builder.faults.outage(&mut builder.rng) else { return };
-    builder.hit(&outage, ONE, all(), BEHIND);
-    let key = builder.hot_key();
-    let time = longest_outage(builder.workload);
-    builder.probe(&except(&[BEHIND]), time, |it, _| it.write(&key));
-    builder.wait(time);
-    builder.end(BEHIND);
-    builder.await_listening(only(BEHIND));
-    needs(builder, &outage, BEHIND);
 }
 
 /// The control of a drill that the workload has not asked for: the same deaths, reads and write, before other faults.

@@ -1,6 +1,6 @@
 //! The simulator executes these plans, because it is quick.
 
-use super::{Patterns, Share};
+use super::{Family, Patterns};
 use crate::check::{Reactions, Status, check, foremost};
 use crate::facts::Recorded;
 use crate::plan::script::Act;
@@ -21,14 +21,19 @@ fn workload(text: &str) -> Workload {
     load("w", text, &crate::test_targets()).unwrap()
 }
 
+fn plan(workload: &Workload, world: WorldKind, family: Family, turn: u64, seed: u64) -> Plan {
+    Patterns { workload, world, points: &[] }.plan(family, turn, seed).unwrap()
+}
+
 fn plans(workload: &Workload, count: u64) -> Vec<Plan> {
-    let Some(patterns) = Patterns::open(workload, WorldKind::Processes) else { return Vec::new() };
-    let has_churn = super::has_churn(workload, WorldKind::Processes);
+    let world = WorldKind::Processes;
+    let [has_deck, has_churn] =
+        [Family::Deck, Family::Churn].map(|family| family.applies(workload, world));
     let plan = |seed: u64| {
-        let share = if has_churn && seed.is_multiple_of(2) { Share::Churn } else { Share::Deck };
-        patterns.plan(share, seed / 2, seed).unwrap()
+        let family = if has_churn && seed.is_multiple_of(2) { Family::Churn } else { Family::Deck };
+        plan(workload, world, family, seed / 2, seed)
     };
-    (0..count).map(plan).collect()
+    if has_deck || has_churn { (0..count).map(plan).collect() } else { Vec::new() }
 }
 
 fn run(plan: &Plan) -> Recorded {
@@ -123,15 +128,16 @@ fn a_drill_that_is_not_promised_needs_its_control() {
 }
 
 /// The minimized first failure of a Raft with stale reads.
-fn counterexample(share: Share) -> Plan {
+fn counterexample(family: Family) -> Plan {
     let (targets, mut workload) =
         (crate::test_targets(), workload(&format!("{RAFT}\nchecks: [linearizable]")));
     workload.target.mutant = Some("deposed-leader-read".to_owned());
     let failure =
         |plan| Some((foremost(&check(&plan, &run(&plan), &Budget::default()))?.kind(), plan));
-    let patterns = Patterns::open(&workload, WorldKind::Processes).unwrap();
-    let (kind, plan) =
-        (0..20).filter_map(|turn| patterns.plan(share, turn, turn)).find_map(failure).unwrap();
+    let (kind, plan) = (0..20)
+        .map(|turn| plan(&workload, WorldKind::Processes, family, turn, turn))
+        .find_map(failure)
+        .unwrap();
     let world = Simulator { targets: &targets, threads: 1, run_timeout: None };
     let deadline = Deadline::after(Duration::MAX, &Interrupt::default());
     shrink(&plan, &kind, &world, &targets, &deadline, &mut |_| {}).plan
@@ -140,13 +146,13 @@ fn counterexample(share: Share) -> Plan {
 /// A read must follow an election within a millisecond, which only a step that waits can ensure.
 #[test]
 fn churn_shrinks_to_a_few_steps() {
-    let found = counterexample(Share::Churn);
+    let found = counterexample(Family::Churn);
     assert!(found.script.len() <= 6 && found.operations().count() <= 3, "{}", Size::of(&found));
 }
 
 #[test]
 fn a_failure_shrinks_to_a_short_timetable() {
-    let found = counterexample(Share::Deck);
+    let found = counterexample(Family::Deck);
     assert!(found.script.is_empty() && Size::of(&found).is_readable(), "{}", Size::of(&found));
 }
 
@@ -169,45 +175,11 @@ fn a_timetable_has_the_faults_of_its_churn_with_their_scaled_delays() {
 }
 
 #[test]
-fn a_few_exact_runs_cross_the_thresholds_of_production_systems() {
-    let patterns = Patterns::open(&workload(RAFT), WorldKind::Exact).unwrap();
-    let plans: Vec<_> = (0..24).filter_map(|turn| patterns.plan(Share::Deck, turn, turn)).collect();
-    let runs_with = |holds: fn(&Act) -> bool| {
-        plans.iter().filter(|plan| plan.script.iter().any(|step| holds(&step.act))).count()
-    };
-    assert_eq!(
-        runs_with(|act| matches!(act, Act::Load { operations, .. } if operations.len() > 2000)),
-        1
-    );
-    assert_eq!(
-        runs_with(|act| matches!(act, Act::Wait { time } if *time > Nanos::from_secs(600))),
-        1
-    );
-}
-
-#[test]
-fn a_replica_that_is_far_behind_catches_up_and_is_needed() {
-    let patterns = Patterns::open(&workload(RAFT), WorldKind::Exact).unwrap();
-    let plan = patterns.plan(Share::Deck, super::MINUTES_EVERY / 2, 1).unwrap();
-    let execution = run(&plan);
-    assert_eq!(execution.script, Some(ScriptEnd::Passed));
-    assert_eq!(Status::of(&check(&plan, &execution, &Budget::default())), Status::Valid);
-    let outage = execution.faults.iter().find(|fault| fault.kind == "kill").unwrap();
-    let absence = outage.attempted.0..outage.ended.unwrap().0;
-    let operations = Timeline::of(&execution).operations;
-    let missed = operations
-        .iter()
-        .filter_map(|write| write.ok())
-        .filter(|end| absence.contains(&end.time.0));
-    assert!(missed.count() >= 2000);
-}
-
-#[test]
 fn churn_slows_down_no_leader_that_must_stay_available() {
     for (check, expected) in [("election-safety", true), ("availability", false)] {
         let workload = workload(&format!("target: raft\nchecks: [{check}]"));
-        let patterns = Patterns::open(&workload, WorldKind::Sim).unwrap();
-        let mut plans = (0..20).map(|turn| patterns.plan(Share::Churn, turn, turn).unwrap());
+        let mut plans =
+            (0..20).map(|turn| plan(&workload, WorldKind::Sim, Family::Churn, turn, turn));
         assert_eq!(
             plans.any(|plan| plan.all_faults().any(|fault| fault.kind() == "slow-link")),
             expected

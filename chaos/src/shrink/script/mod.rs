@@ -51,6 +51,8 @@ pub(super) fn derive(shrinker: &mut Shrinker<'_>) {
         && matches!(run.kind(), PlanKind::Timetable | PlanKind::Patterns)
         && run.template.is_none()
         && !run.has_startup_faults()
+        // The `steps` of a workload always follow a write.
+        && !run.baseline.starts_empty
     {
         let (mut failed, targets) = (shrinker.failed.clone(), shrinker.oracle.targets);
         let source = |failed: &Failed| Source {

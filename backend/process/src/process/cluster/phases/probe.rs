@@ -20,6 +20,8 @@ const ATTEMPT: Duration = Duration::from_secs(2);
 const VISIBILITY: Nanos = Nanos::from_secs(2);
 /// A timeout is so many times as long as a response without faults.
 const MARGIN: u64 = 5;
+/// The time that a write is assumed to take if the probe may send none.
+const UNMEASURED_WRITE: Nanos = Nanos::from_secs(1);
 const UNAUTHORIZED: u16 = 401;
 /// The least time for which that status is retried. A server may create its first account after it listens.
 const ACCOUNT_DELAY: Nanos = Nanos::from_secs(5);
@@ -116,6 +118,7 @@ impl<'a> Prober<'a> {
         // The cluster serves, so the rest has its own time.
         self.until = self.now() + software.habits().boot_timeout;
         self.writes.latency = match probing.write.zip(site.spec.reads.first()) {
+            Some(_) if site.spec.starts_empty => UNMEASURED_WRITE,
             Some((probe, read)) if earlier.is_some() && self.has_elements(read) => {
                 self.time_addition(probe, read).await
             }

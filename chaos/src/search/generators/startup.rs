@@ -2,26 +2,25 @@
 //!
 //! All other faults begin when the cluster serves. Services with roles get a late start from the sweep instead.
 
-use super::allowed;
-use super::{Slot, Strategy};
+use super::{PlanGenerator, Proposal};
 use crate::faults::{Fault, NodeSpec, kill};
-use crate::plan::{Moment, Plan, PlannedFault, TargetKind};
-use crate::workload::{Workload, draw};
-use crate::world::WorldKind;
+use crate::plan::{Moment, PlannedFault, TargetKind};
+use crate::search::allowed;
+use crate::search::schedule::Share;
+use crate::search::state::State;
+use crate::workload::draw;
 use chaos_node::{Nanos, NodeId, Rng};
 
 const NAME: &str = "startup";
-/// One run in this number has faults in its boot, and replaces the run of another strategy.
-const EVERY: u64 = 10;
 const MOST_KILLS: u64 = 3;
 
 struct Startup {
-    workload: Workload,
     /// Each with its usual length.
     kills: Vec<(Fault, Nanos)>,
 }
 
-pub(super) fn open(workload: &Workload, _: WorldKind) -> Option<Box<dyn Strategy>> {
+pub(super) fn open(state: &mut State, weight: u64) -> Option<Share> {
+    let workload = &state.workload;
     let are_equal = match workload.target.kind() {
         TargetKind::Known => true,
         TargetKind::Commands(server) => server.roles.len() <= 1 && !server.client.is_none(),
@@ -34,24 +33,16 @@ pub(super) fn open(workload: &Workload, _: WorldKind) -> Option<Box<dyn Strategy
         let forms = victims.filter_map(|victims| allowed.on(victims).pop());
         kills.extend(forms.map(|fault| (fault, allowed.source.lasts)));
     }
-    (!kills.is_empty()).then(|| Box::new(Startup { workload: workload.clone(), kills }) as _)
+    if kills.is_empty() {
+        return None;
+    }
+    state.add_runs(NAME, nodes.into());
+    Some(Share::new(NAME, weight, Startup { kills }))
 }
 
-impl Strategy for Startup {
-    fn name(&self) -> &'static str {
-        NAME
-    }
-
-    fn precedes_list(&self) -> bool {
-        true
-    }
-
-    fn claims(&self, slot: Slot) -> bool {
-        slot.number % EVERY == EVERY - 2
-    }
-
-    fn propose(&mut self, Slot { seed, .. }: Slot) -> Option<(Plan, Option<u64>)> {
-        let (workload, rng) = (draw::choose(&self.workload, seed), &mut Rng::stream(seed, NAME));
+impl PlanGenerator for Startup {
+    fn propose(&mut self, state: &State, seed: u64) -> Option<Proposal> {
+        let (workload, rng) = (draw::choose(&state.workload, seed), &mut Rng::stream(seed, NAME));
         let (mut faults, mut at) = (Vec::new(), Nanos::ZERO);
         for _ in 0..rng.within(1..=MOST_KILLS) {
             let (fault, usual) = rng.pick(&self.kills)?.clone();
@@ -64,6 +55,7 @@ impl Strategy for Startup {
             }
             at += lasts;
         }
-        (!faults.is_empty()).then(|| (draw::with_faults(&workload, seed, faults), None))
+        let plan = (!faults.is_empty()).then(|| draw::with_faults(&workload, seed, faults));
+        Some(Proposal::new(NAME, plan, state.ledger.next(NAME)))
     }
 }

@@ -1,0 +1,154 @@
+//! Amounts that grow: the number of writes, and the length of outages and of idleness.
+//!
+//! Systems compact, give up and expire at thresholds that chaos cannot know. So each amount is multiplied from run to run,
+//! and the cheapest next step goes first. All earlier steps together cost a third of the last.
+
+use super::{Finished, PlanGenerator, Proposal};
+use crate::faults::Fault;
+use crate::search::ledger::{EntryId, RUN, Status};
+use crate::search::listed::ListedFault;
+use crate::search::schedule::Share;
+use crate::search::situation::{self, Data, Situation, Victim};
+use crate::search::state::State;
+use crate::search::{LIST, limits};
+use crate::world::WorldKind;
+use chaos_node::Nanos;
+use std::collections::BTreeSet;
+
+const NAME: &str = "amounts";
+const FACTOR: u64 = 4;
+pub(super) const FIRST_WRITES: u64 = 800;
+const FIRST_TIME: Nanos = Nanos::from_secs(40);
+/// A step that would cost more is left out, because it could exceed the CPU limit of a run.
+const MAX_COST: u64 = 10_000_000;
+
+#[derive(Clone, Copy)]
+enum Amount {
+    Writes,
+    Idleness,
+    /// Of the fault with this index.
+    Outage(usize),
+}
+
+struct Ladder {
+    amount: Amount,
+    steps: Vec<EntryId>,
+    /// The last step that has ended, with its cost.
+    measured: Option<(usize, u64)>,
+}
+
+struct Amounts(Vec<Ladder>);
+
+pub(super) fn open(state: &mut State, weight: u64) -> Option<Share> {
+    let State { workload, world, faults, .. } = &*state;
+    // Each has the number of steps that `-n auto` takes, and of all its steps.
+    let mut amounts = Vec::new();
+    let allows = |data| limits::of_data(workload, *world, data).is_none();
+    if !closing_faults(state).is_empty() {
+        amounts.extend(allows(Data::Writes(0)).then_some((Amount::Writes, 3, 5)));
+        amounts.extend(allows(Data::Aged(FIRST_TIME)).then_some((Amount::Idleness, 2, 4)));
+    }
+    let mut seen = BTreeSet::new();
+    for (index, fault) in faults.iter().enumerate() {
+        let is_kill = matches!(fault.form(), Fault::Kill(_));
+        let is_silent = fault.form().silences() && !fault.form().kills();
+        if fault.is_long
+            && (is_kill || is_silent || fault.resets_all())
+            && limits::of_minutes(workload, *world).is_none()
+            && seen.insert((fault.label, fault.role))
+        {
+            // The third step outlasts two rounds of five-minute retries.
+            amounts.push((Amount::Outage(index), if is_kill { 3 } else { 2 }, 4));
+        }
+    }
+    amounts.retain(|_| state.scope.has_list && state.deal());
+    let goes_beyond = !state.scope.is_auto && state.world == WorldKind::Exact;
+    let mut ladders = Vec::new();
+    for (amount, needed, most) in amounts {
+        let steps = (0..if goes_beyond { most } else { needed }).map(|step| {
+            let name = episodes(state, amount, step, 0).remove(0).name;
+            state.ledger.add(NAME, name, if step < needed { RUN } else { 0 })
+        });
+        ladders.push(Ladder { amount, steps: steps.collect(), measured: None });
+    }
+    (!ladders.is_empty()).then(|| Share::new(NAME, weight, Amounts(ladders)))
+}
+
+/// The faults that show what became of the data: an outage of a follower, one of the leader, and a restart of all.
+fn closing_faults(state: &State) -> Vec<usize> {
+    let first = |holds: &dyn Fn(&ListedFault) -> bool| {
+        let suitable = state.faults.iter().enumerate().filter(|(_, fault)| {
+            fault.has_episodes && !fault.is_long && fault.form().silences() && holds(fault)
+        });
+        suitable.min_by_key(|(_, fault)| state.is_suspect(fault)).map(|(index, _)| index)
+    };
+    let Some(main) = first(&|_| true) else { return Vec::new() };
+    let role = state.faults[main].role;
+    let follower = first(&|fault| fault.role == role && fault.victim == Victim::Follower);
+    follower.into_iter().chain([main]).chain(first(&ListedFault::kills_all)).collect()
+}
+
+fn episodes(state: &State, amount: Amount, step: usize, seed: u64) -> Vec<situation::Episode> {
+    let times = FACTOR.pow(step as u32);
+    let (faults, data) = match amount {
+        Amount::Writes => (closing_faults(state), Data::Writes(FIRST_WRITES * times)),
+        Amount::Idleness => (closing_faults(state), Data::Aged(FIRST_TIME * times)),
+        Amount::Outage(fault) => (vec![fault], Data::Tiny),
+    };
+    let episode = |fault| Situation { data, ..Situation::usual(fault) }.episode(state, seed);
+    let mut episodes = Vec::from_iter(faults.into_iter().map(episode));
+    if let Amount::Outage(fault) = amount {
+        episodes[0].name = format!("{} for {}", state.faults[fault].name, FIRST_TIME * times);
+        episodes[0].lasts = situation::offbeat(FIRST_TIME * times, seed);
+    }
+    episodes[0].needs_victim = !state.workload.target.has_roles();
+    episodes
+}
+
+impl Amounts {
+    /// The cheapest step that is pending, with its cost.
+    fn next(&self, state: &State, mean: u64) -> Option<(u64, &Ladder, usize)> {
+        let steps = self.0.iter().filter_map(|ladder| {
+            let step = ladder.steps.iter().position(|id| state.ledger.is_pending(*id))?;
+            let (known, cost) = ladder.measured.unwrap_or((0, mean));
+            Some((cost * FACTOR.pow(step.saturating_sub(known) as u32), ladder, step))
+        });
+        // Each first step precedes any second, and a step whose cost is only guessed comes last.
+        steps.min_by_key(|(cost, ladder, step)| match ladder.measured {
+            _ if *step == 0 => 0,
+            Some(_) => *cost,
+            None => u64::MAX,
+        })
+    }
+}
+
+impl PlanGenerator for Amounts {
+    fn propose(&mut self, state: &State, seed: u64) -> Option<Proposal> {
+        let (_, ladder, step) = self.next(state, 0)?;
+        let episodes = episodes(state, ladder.amount, step, seed);
+        let (plan, data) = (situation::plan(state, &episodes, seed), episodes[0].situation.data);
+        Some(Proposal { data, ..Proposal::new(LIST, plan, Some(ladder.steps[step])) })
+    }
+
+    fn next_cost(&self, state: &State, mean: u64) -> Option<u64> {
+        Some(self.next(state, mean)?.0)
+    }
+
+    fn observe(&mut self, state: &mut State, run: &Finished<'_>) {
+        let progress = &run.result.progress;
+        for ladder in &mut self.0 {
+            let Some(step) = ladder.steps.iter().position(|id| run.tries.contains(id)) else {
+                continue;
+            };
+            ladder.measured = Some((step, progress.spent.cost));
+            // More of the same would only repeat the failure.
+            let has_failed = progress.is_violated || progress.episodes.is_empty();
+            for (ahead, id) in (0..).zip(&ladder.steps[step..]) {
+                let is_costly = progress.spent.cost * FACTOR.pow(ahead) > MAX_COST;
+                if state.ledger.is_pending(*id) && (has_failed || is_costly) {
+                    state.ledger.set(*id, Status::Missed);
+                }
+            }
+        }
+    }
+}

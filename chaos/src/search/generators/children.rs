@@ -1,0 +1,195 @@
+//! Children: a run repeats an earlier one up to something rare, and has one more fault exactly there.
+//!
+//! A crash window between two system calls lasts microseconds, so a random time does not hit it. A child can be a
+//! parent, which puts a fault inside the recovery from another. Where no script can wait for a point, and at
+//! assertions, `-n auto` has a child for each feature of a run without a parent.
+//!
+//! The times of a child drift once it has read its new fault. So the fault names the occurrence of its point.
+
+use super::points::{self, MAX_CLASSES};
+use super::{Finished, PlanGenerator, Proposal, ending};
+use crate::facts::machine_log::{Feature, Sighting};
+use crate::faults::disk::DiskTrouble;
+use crate::faults::{Fault, NodeSpec};
+use crate::plan::{Io, IoPoint, Moment, Plan, PlannedFault};
+use crate::search::allowed::{self, Allowed};
+use crate::search::ledger::{EntryId, RUN};
+use crate::search::listed::role_of;
+use crate::search::schedule::Share;
+use crate::search::state::{Key, State};
+use crate::workload::{Workload, draw};
+use crate::world::WorldKind;
+use chaos_node::{Nanos, Rng};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+const NAME: &str = "child";
+/// The most faults at points in one plan.
+const DEEPEST: usize = 4;
+/// The runs that are kept for each feature.
+const PARENTS: usize = 6;
+/// How much the times of a child may differ from those of its parent.
+const DRIFT: Nanos = Nanos::from_millis(50);
+/// One child in so many has the ending that reveals damage.
+const ENDINGS: u64 = 4;
+
+struct Children {
+    allowed: Vec<Allowed>,
+    /// By feature, the runs that have reached it, the newest last.
+    parents: BTreeMap<Key, Vec<(Arc<Plan>, Sighting)>>,
+    choices: Vec<Choice>,
+}
+
+/// A fault that matters at a feature.
+struct Choice {
+    key: Key,
+    /// An index into [`Children::allowed`].
+    fault: usize,
+    tries: u64,
+    entry: Option<EntryId>,
+}
+
+pub(super) fn open(state: &State, weight: u64) -> Option<Share> {
+    let (allowed, (parents, choices)) = (allowed::all(&state.workload), Default::default());
+    (state.world == WorldKind::Exact && !allowed.is_empty())
+        .then(|| Share::new(NAME, weight, Children { allowed, parents, choices }))
+}
+
+impl PlanGenerator for Children {
+    fn observe(&mut self, state: &mut State, Finished { result, .. }: &Finished<'_>) {
+        let plan = &result.plan;
+        let depth = plan.faults.iter().filter(|it| matches!(it.when, Moment::Point { .. })).count();
+        // After a backlog, a child would not have the load of its parent.
+        let is_unsuitable = result.progress.backlog_pace.is_some() || plan.has_startup_faults();
+        if depth >= DEEPEST || is_unsuitable || plan.has_generated_steps() {
+            return;
+        }
+        let plan = Arc::new(plan.clone());
+        for sighting in &result.reached {
+            let key = (role_of(&state.workload, sighting.node), sighting.feature.clone());
+            if !self.parents.contains_key(&key) {
+                self.add(state, &key, sighting, depth);
+            }
+            let parents = self.parents.entry(key).or_default();
+            parents.push((plan.clone(), sighting.clone()));
+            parents.drain(..parents.len().saturating_sub(PARENTS));
+        }
+    }
+
+    /// Rare features come first. So does a truncation, because a file that is rewritten in place seldom survives a crash.
+    fn propose(&mut self, state: &State, seed: u64) -> Option<Proposal> {
+        let pending = |choice: &Choice| choice.entry.filter(|id| state.ledger.is_pending(*id));
+        let (index, choice) = self.choices.iter().enumerate().min_by_key(|(_, choice)| {
+            let Choice { key, tries, .. } = choice;
+            (pending(choice).is_none(), tries, !key.1.follows_truncation(), state.reached[key])
+        })?;
+        let (entry, rng) = (pending(choice), &mut Rng::stream(seed, NAME));
+        let (plan, parent) = self.plan(&state.workload, choice, rng).unzip();
+        self.choices[index].tries += 1;
+        Some(Proposal { parent, ..Proposal::new(NAME, plan, entry) })
+    }
+}
+
+impl Children {
+    /// Adds the faults of a new feature, of which at most the first is listed.
+    fn add(&mut self, state: &mut State, key: &Key, sighting: &Sighting, depth: usize) {
+        let mut moment = match &key.1 {
+            _ if depth > 0 || self.parents.len() >= MAX_CLASSES => None,
+            Feature::Point(point) => (!points::applies(state)).then(|| point.to_string()),
+            Feature::Assertion(message) => Some(format!("at the assertion `{message}`")),
+        };
+        for (fault, allowed) in self.allowed.iter().enumerate() {
+            if !forms(&state.workload, allowed, sighting, false).is_empty() {
+                let name = moment.take().map(|moment| format!("{} {moment}", allowed.source.kind));
+                let entry = name.map(|name| state.ledger.add(NAME, name, RUN));
+                self.choices.push(Choice { key: key.clone(), fault, tries: 0, entry });
+            }
+        }
+    }
+
+    /// A child of a run that reached the feature early, and the id of that run.
+    fn plan(&self, workload: &Workload, choice: &Choice, rng: &mut Rng) -> Option<(Plan, u64)> {
+        let parents = (0..2).filter_map(|_| rng.pick(&self.parents[&choice.key]));
+        let (parent, sighting) = parents.min_by_key(|(_, sighting)| sighting.at)?.clone();
+        let allowed @ Allowed { source, .. } = &self.allowed[choice.fault];
+        let faults = forms(workload, allowed, &sighting, rng.below(5) == 0);
+        let is_urgent = choice.tries == 0 && sighting.feature.follows_truncation();
+        // A system may tolerate faults only as far apart as its workload says.
+        let is_recent = |it: &PlannedFault| {
+            it.fault.kind() == source.kind
+                && (it.at..it.at + source.every / 4).contains(&sighting.at)
+        };
+        if !source.has_default_interval && parent.faults.iter().any(is_recent) {
+            return None;
+        }
+        let tenths =
+            if source.has_default_length && !is_urgent { *rng.pick(&[1, 10, 30])? } else { 10 };
+        let lasts = source.lasts * tenths * rng.within(50..=150) / 1000;
+        let (at, when, lasts) = match sighting.feature {
+            Feature::Point(point) => {
+                let point = IoPoint { occurrence: sighting.occurrence, ..point };
+                let when = Moment::Point { node: sighting.node, point };
+                let lead = DRIFT.min(sighting.at);
+                (sighting.at - lead, when, lead + lasts)
+            }
+            Feature::Assertion(_) => (sighting.at, Moment::Anytime, lasts),
+        };
+        let (fault, draw) = (rng.pick(&faults)?.clone(), rng.next_u64());
+        let fault = PlannedFault { at, when, lasts, fault, draw };
+        let mut plan = child(workload, &parent, fault, sighting.at);
+        let wants_ending = is_urgent || rng.below(ENDINGS) == 0;
+        if wants_ending && ending::suits(&plan) && workload.calm == Nanos::ZERO {
+            let mut all = self.allowed.iter().flat_map(|it| it.on(NodeSpec::All));
+            let restart = all.find(|fault| matches!(fault, Fault::Kill(_)));
+            ending::add(&mut plan, sighting.at + DRIFT, restart);
+        }
+        Some((plan, parent.id()))
+    }
+}
+
+/// The forms of an allowed fault that matter at a sighting: for its node or for all, whichever is allowed.
+fn forms(workload: &Workload, allowed: &Allowed, at: &Sighting, prefers_all: bool) -> Vec<Fault> {
+    let [one, all] = [NodeSpec::Node(at.node), NodeSpec::All].map(|victims| allowed.on(victims));
+    let mut faults = if one.is_empty() || (prefers_all && !all.is_empty()) { all } else { one };
+    faults.retain(|fault| matters(fault, &at.feature, workload.nodes));
+    faults
+}
+
+/// The parent up to this time, and then only this fault.
+fn child(workload: &Workload, parent: &Plan, fault: PlannedFault, time: Nanos) -> Plan {
+    let mut faults: Vec<_> =
+        parent.faults.iter().filter(|it| it.at < time).cloned().chain([fault]).collect();
+    let mut workload = draw::choose(workload, parent.seed);
+    let usual = workload.duration;
+    // Earlier faults may be long.
+    let healed = faults.iter().map(|it| (it.at + it.lasts).min(time + usual)).max().unwrap_or(time);
+    faults.iter_mut().for_each(|it| it.lasts = it.lasts.min(healed - it.at));
+    let mut end = healed + DRIFT + usual / 5 + workload.calm;
+    if !ending::writes_in_baseline(parent) {
+        end = end.max(usual);
+    }
+    workload.duration = parent.duration.max(end);
+    let mut plan = draw::with_faults(&workload, parent.seed, faults);
+    plan.clients.iter_mut().for_each(|client| client.operations.retain(|it| it.at < end));
+    plan.baseline.values_above = plan.baseline.values_above.max(parent.baseline.values_above);
+    plan.baseline.observe = parent.baseline.observe;
+    let mut machine = parent.machine.clone();
+    machine.iter_mut().for_each(|machine| machine.loops = None);
+    Plan { duration: end, boot: parent.boot.clone(), machine, ..plan }
+}
+
+/// False if the fault does about the same at a neighbouring point.
+pub(super) fn matters(fault: &Fault, feature: &Feature, nodes: u16) -> bool {
+    let Feature::Point(point) = feature else { return fault.silences() };
+    let (after, before) = (point.after.as_ref().map(|it| it.io), point.before.io);
+    match fault {
+        Fault::Kill(_) => !matches!(after, None | Some(Io::Sync)),
+        Fault::PowerCut(_) => after.is_some(),
+        Fault::Pause(_) | Fault::Partition(_) => before == Io::Send && nodes > 1,
+        Fault::Disk(disk) if disk.trouble == DiskTrouble::Broken => before == Io::Sync,
+        Fault::Disk(disk) if disk.trouble == DiskTrouble::Full => {
+            matches!(before, Io::Write | Io::Resize)
+        }
+        _ => false,
+    }
+}

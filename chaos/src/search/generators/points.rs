@@ -1,0 +1,187 @@
+//! A fault at each class of I/O points that a run has reached: of the node itself, or of its peer.
+//!
+//! A class is a pair of operations of one thread, so a thread pool has a class for almost every pair. Therefore a class
+//! on files is listed only if it is the first before its second operation, or the first after its first one.
+
+use super::amounts::FIRST_WRITES;
+use super::children::matters;
+use super::{Finished, PlanGenerator, Proposal};
+use crate::facts::machine_log::{Feature, Sighting};
+use crate::faults::Fault;
+use crate::plan::{Io, IoPoint};
+use crate::search::ledger::{EntryId, RUN};
+use crate::search::listed::{ListedFault, role_of};
+use crate::search::schedule::Share;
+use crate::search::situation::{self, Data, Episode, Moment, Situation, Victim, Watch};
+use crate::search::state::State;
+use crate::search::{LIST, limits};
+use crate::world::WorldKind;
+use chaos_node::NodeId;
+
+const NAME: &str = "I/O points";
+/// Each power cut is one sample of what the disk may lose.
+const POWER_CUTS: usize = 3;
+/// A point that a run reaches this often is assumed to need only writes, and no restart.
+const FREQUENT: u64 = 16;
+/// Bounds the entries of a program whose file names are all different.
+pub(super) const MAX_CLASSES: usize = 400;
+
+/// A class of points, with one fault.
+struct Class {
+    watch: Watch,
+    /// An index into [`State::faults`].
+    fault: usize,
+    /// The cheapest with which it was reached.
+    data: Data,
+    count: u64,
+    entries: Vec<EntryId>,
+}
+
+struct Points(Vec<Class>);
+
+pub(super) fn open(state: &State, weight: u64) -> Option<Share> {
+    (applies(state) && state.scope.has_list).then(|| Share::new(NAME, weight, Points(Vec::new())))
+}
+
+pub(super) fn applies(state: &State) -> bool {
+    state.world == WorldKind::Exact && state.faults.iter().any(|fault| may_wait(state, fault))
+}
+
+/// Whether a script can inject this fault at a point.
+fn may_wait(State { workload, .. }: &State, fault: &ListedFault) -> bool {
+    let is_election = workload.target.is_election() && limits::of_scripts(workload).is_none();
+    (fault.has_episodes || (is_election && !fault.is_spaced))
+        && fault.victim == Victim::Leader
+        && !fault.is_long
+        && (fault.is_crash() || matches!(fault.form(), Fault::Disk(_)))
+}
+
+fn has_followers(state: &State, fault: &ListedFault) -> bool {
+    state.faults.iter().any(|other| other.role == fault.role && other.victim == Victim::Follower)
+}
+
+/// The part of a run that an episode takes. Each has to repeat what makes its data expensive.
+fn size(state: &State, data: Data) -> u64 {
+    match data {
+        _ if state.workload.target.is_election() => RUN,
+        Data::Tiny | Data::Empty => 1,
+        Data::Long => 2,
+        Data::Aged(_) | Data::Writes(..=FIRST_WRITES) => RUN / 2,
+        Data::Writes(_) => RUN,
+    }
+}
+
+impl Points {
+    fn add(&mut self, state: &mut State, sighting: &Sighting, data: Data) {
+        let Feature::Point(point) = &sighting.feature else { return };
+        let role = role_of(&state.workload, sighting.node);
+        // The state of a client of other services is in those services.
+        let has_dependency = role < role_of(&state.workload, NodeId(state.workload.nodes));
+        let mut classes = Vec::new();
+        for (fault, listed) in state.faults.iter().enumerate() {
+            let is_kill = matches!(listed.form(), Fault::Kill(_));
+            let hits_node = listed.role == role
+                && matters(listed.form(), &sighting.feature, 1)
+                && (!point.is_between_messages() || (is_kill && has_dependency));
+            let hits_dependency = listed.role > role && point.before.io == Io::Send;
+            let hits_leader =
+                listed.role == role && has_followers(state, listed) && point.before.io != Io::Send;
+            for (applies, peer) in [
+                (hits_node, None),
+                (is_kill && hits_dependency, Some(Victim::Node(role))),
+                (is_kill && hits_leader, Some(Victim::Follower)),
+            ] {
+                if applies && may_wait(state, listed) {
+                    let watch = Watch { point: IoPoint { occurrence: 1, ..point.clone() }, peer };
+                    let (count, entries) = (sighting.count, Vec::new());
+                    classes.push(Class { watch, fault, data, count, entries });
+                }
+            }
+        }
+        for class in classes {
+            self.add_class(state, class);
+        }
+    }
+
+    fn add_class(&mut self, state: &mut State, mut new: Class) {
+        let (fault, Watch { point, peer }) = (&state.faults[new.fault], &new.watch);
+        // A disk error or a dead peer fails the next operation, whatever came before.
+        let (mut has_after, mut has_before) = (!fault.form().kills() || peer.is_some(), false);
+        for known in &mut self.0 {
+            if (known.fault, &known.watch) == (new.fault, &new.watch) {
+                if new.data < known.data {
+                    (known.data, known.count) = (new.data, new.count);
+                }
+                return;
+            } else if (known.fault, known.watch.peer) == (new.fault, *peer) {
+                has_after |= known.watch.point.after == point.after && !point.is_between_messages();
+                has_before |= known.watch.point.before == point.before;
+            }
+        }
+        // Each of these would repeat thousands of writes.
+        let is_optional = new.data > Data::Writes(FIRST_WRITES);
+        let is_excluded = self.0.len() >= MAX_CLASSES || (is_optional && state.scope.is_auto);
+        if (has_after && has_before) || is_excluded {
+            return;
+        }
+        let name = format!("{}{} {point}", fault.name, peer.map_or("", |_| " when a peer is"));
+        let size = if is_optional { 0 } else { size(state, new.data) };
+        for _ in 0..if matches!(fault.form(), Fault::PowerCut(_)) { POWER_CUTS } else { 1 } {
+            new.entries.push(state.ledger.add(NAME, name.clone(), size));
+        }
+        self.0.push(new);
+    }
+}
+
+impl Class {
+    /// A rare point is first awaited while a follower catches up, and a frequent one at the leader. After a miss, the
+    /// other node restarts.
+    fn episode(&self, state: &State, id: EntryId, seed: u64) -> Episode {
+        let (entry, is_rare) = (&state.ledger[id], self.count < FREQUENT);
+        let moment = if is_rare || entry.was_missed { Moment::Restart } else { Moment::Any };
+        let situation = Situation { moment, data: self.data, ..Situation::usual(self.fault) };
+        let mut episode = situation.episode(state, seed);
+        if has_followers(state, &state.faults[self.fault]) && self.watch.peer.is_none() {
+            episode.victim =
+                if is_rare == entry.was_missed { Victim::Leader } else { Victim::Follower };
+        }
+        Episode { name: entry.name.clone(), watch: Some(self.watch.clone()), ..episode }
+    }
+}
+
+impl PlanGenerator for Points {
+    fn propose(&mut self, state: &State, seed: u64) -> Option<Proposal> {
+        let mut pending = Vec::new();
+        for class in &self.0 {
+            let fault = &state.faults[class.fault];
+            let after = class.watch.point.after.as_ref().map(|operation| operation.io);
+            let has_all_files = !matches!(after, Some(Io::Truncate | Io::Rename | Io::Remove));
+            let group = (state.is_suspect(fault), class.data, fault.role);
+            for (repetition, &id) in class.entries.iter().enumerate() {
+                let attempt = repetition + usize::from(state.ledger[id].was_missed);
+                let is_rare = class.count < FREQUENT;
+                let rank = (group.0, class.data, attempt, fault.role, has_all_files, is_rare);
+                pending.extend(state.ledger.is_pending(id).then_some((rank, group, class, id)));
+            }
+        }
+        pending.sort_by_key(|(rank, _, class, _)| (*rank, class.fault));
+        let (_, first, &Class { data, .. }, _) = *pending.first()?;
+        pending.retain(|(_, group, ..)| *group == first);
+        pending.truncate((RUN / size(state, data)) as usize);
+        // Many systems survive no power cut.
+        pending.sort_by_key(|(.., class, _)| {
+            matches!(state.faults[class.fault].form(), Fault::PowerCut(_))
+        });
+        let episodes = pending.iter().map(|(.., class, id)| class.episode(state, *id, seed));
+        let plan = situation::plan(state, &Vec::from_iter(episodes), seed);
+        let tries = pending.iter().map(|(.., id)| *id).collect();
+        Some(Proposal { plan, strategy: LIST, parent: None, tries, data })
+    }
+
+    fn observe(&mut self, state: &mut State, run: &Finished<'_>) {
+        let data = if run.data == Data::Empty { Data::Tiny } else { run.data };
+        for sighting in &run.result.reached {
+            self.add(state, sighting, data);
+        }
+    }
+}

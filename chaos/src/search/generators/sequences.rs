@@ -1,0 +1,63 @@
+//! The runs of one family of [fault sequences](crate::search::patterns).
+
+use super::{Finished, PlanGenerator, Proposal};
+use crate::facts::machine_log::Feature;
+use crate::plan::IoPoint;
+use crate::search::MIN_RUNS;
+use crate::search::patterns::{self, Family, Patterns};
+use crate::search::schedule::Share;
+use crate::search::state::State;
+use chaos_node::NodeId;
+
+struct Sequences {
+    name: &'static str,
+    family: Family,
+    /// The number of its runs so far.
+    turn: u64,
+    points: Vec<(NodeId, IoPoint, u64)>,
+}
+
+pub(super) fn open(state: &mut State, family: Family, weight: u64) -> Option<Share> {
+    if !family.applies(&state.workload, state.world) {
+        return None;
+    }
+    let (name, runs) = match family {
+        // Bugs of consensus need many runs.
+        Family::Churn if !state.workload.target.is_election() => ("churn", 2 * MIN_RUNS),
+        Family::Churn => ("churn", MIN_RUNS / 2),
+        Family::Deck => ("fault sequences", patterns::DECK.len() as u64),
+        Family::CrashLoop => ("crash loops", 0),
+    };
+    state.add_runs(name, runs);
+    // Shards begin with different sequences.
+    let (turn, points) = (state.scope.shard, Vec::new());
+    Some(Share::new(name, weight, Sequences { name, family, turn, points }))
+}
+
+impl PlanGenerator for Sequences {
+    fn propose(&mut self, state: &State, seed: u64) -> Option<Proposal> {
+        let plan = |workload| {
+            let patterns = Patterns { workload, world: state.world, points: &self.points };
+            patterns.plan(self.family, self.turn, seed)
+        };
+        let (unexplained, entry) = (state.unexplained(seed), state.ledger.next(self.name));
+        let plan = plan(&unexplained).or_else(|| plan(&state.workload));
+        self.turn += u64::from(plan.is_some());
+        (plan.is_some() || entry.is_some()).then(|| Proposal::new(patterns::NAME, plan, entry))
+    }
+
+    fn observe(&mut self, state: &mut State, _: &Finished<'_>) {
+        let was_empty = std::mem::take(&mut self.points).is_empty();
+        for ((role, feature), count) in &state.reached {
+            if let (Family::CrashLoop, Feature::Point(point)) = (self.family, feature)
+                && !point.is_between_messages()
+                && state.has_crash(*role)
+            {
+                self.points.push((*role, IoPoint { occurrence: 1, ..point.clone() }, *count));
+            }
+        }
+        if was_empty && !self.points.is_empty() {
+            state.add_runs(self.name, MIN_RUNS / 2);
+        }
+    }
+}

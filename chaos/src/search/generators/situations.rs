@@ -1,0 +1,178 @@
+//! Every single condition, then each fault with each other condition, and then random combinations.
+//!
+//! The single conditions are the *sweep*: each fault at each victim under the usual conditions, and each other moment,
+//! load and kind of data with one fault.
+
+use super::{Finished, PlanGenerator, Proposal};
+use crate::faults::Fault;
+use crate::search::ledger::{EntryId, RUN};
+use crate::search::listed::ListedFault;
+use crate::search::schedule::Share;
+use crate::search::situation::{self, Data, Load, Moment, Situation, Victim};
+use crate::search::state::State;
+use crate::search::{Scope, limits};
+use crate::workload::Workload;
+use crate::world::WorldKind;
+use chaos_node::Rng;
+use std::collections::{BTreeMap, BTreeSet};
+
+pub const NAME: &str = "situations";
+pub const SWEEP: &str = "sweep";
+
+#[derive(Default)]
+struct Situations {
+    entries: BTreeMap<EntryId, Listed>,
+}
+
+#[derive(Clone, Copy)]
+struct Listed {
+    situation: Situation,
+    tier: Tier,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Tier {
+    Sweep,
+    /// A single condition that only a trial has shown to be possible.
+    Measured,
+    Pair,
+}
+
+pub(super) fn open(state: &mut State, weight: u64) -> Option<Share> {
+    let mut situations = Situations::default();
+    situations.add(state, &initial(state));
+    (!state.faults.is_empty()).then(|| Share::new(NAME, weight, situations))
+}
+
+/// The number of situations in the sweep.
+pub fn sweep_length(workload: &Workload, world: WorldKind) -> u64 {
+    let all = initial(&State::new(workload, world, Scope::WHOLE));
+    all.iter().filter(|listed| listed.tier == Tier::Sweep).count() as u64
+}
+
+fn initial(state: &State) -> Vec<Listed> {
+    let usual = (0..state.faults.len()).map(Situation::usual);
+    let mut all = Vec::from_iter(usual.map(|situation| Listed { situation, tier: Tier::Sweep }));
+    let mut seen = BTreeSet::new();
+    for situation in (0..state.faults.len()).flat_map(|fault| variations(state, fault)) {
+        let Situation { fault, moment, load, data } = situation;
+        // Each role has its own way to start and to connect.
+        let role = (moment != Moment::Any).then_some(state.faults[fault].role);
+        let single = if data == Data::Long { Tier::Measured } else { Tier::Sweep };
+        let tier = if seen.insert((role, moment, load, data)) { single } else { Tier::Pair };
+        all.push(Listed { situation, tier });
+    }
+    all
+}
+
+/// The situations of a fault that differ from the usual one in one condition.
+fn variations(state: &State, index: usize) -> Vec<Situation> {
+    let State { workload, world, faults, .. } = state;
+    let (fault, usual, mut all) = (&faults[index], Situation::usual(index), Vec::new());
+    if matches!(fault.victim, Victim::Node(_)) {
+        return all;
+    }
+    let (form, is_brief) = (fault.form(), fault.has_episodes && !fault.is_long);
+    let has_crash = state.has_crash(fault.role);
+    let follows_crash = is_brief && has_crash && (fault.is_crash() || !form.kills());
+    let has_stages = fault.is_long
+        && workload.nodes > 1
+        && matches!(form, Fault::Reset(reset) if reset.at.is_none() && !fault.resets_all());
+    let may_be_late = fault.is_long && form.silences() && fault.victim != Victim::Own;
+    for (moment, applies) in [
+        (Moment::Recovery, follows_crash),
+        (Moment::Restart, follows_crash),
+        (Moment::Handshake, has_stages),
+        (Moment::Response, has_stages),
+        (Moment::LateStart, may_be_late && faults.iter().any(ListedFault::kills_all)),
+    ] {
+        all.extend(applies.then_some(Situation { moment, ..usual }));
+    }
+    let is_longest =
+        !faults.iter().any(|other| other.name == fault.name && other.lasts > fault.lasts);
+    for load in [Load::Idle, Load::Light, Load::Saturated] {
+        // Other faults have no effect without requests.
+        let applies = fault.has_episodes && is_longest && (load != Load::Idle || form.silences());
+        if applies && limits::of_load(workload, load).is_none() {
+            all.push(Situation { load, ..usual });
+        }
+    }
+    for (data, applies) in [(Data::Empty, form.kills()), (Data::Long, state.value_size > 0)] {
+        if applies && is_brief && limits::of_data(workload, *world, data).is_none() {
+            all.push(Situation { data, ..usual });
+        }
+    }
+    all
+}
+
+impl Situations {
+    fn add(&mut self, state: &mut State, all: &[Listed]) {
+        for &listed @ Listed { situation, tier } in all {
+            if (state.scope.has_list || tier == Tier::Sweep) && state.deal() {
+                let is_alone = tier != Tier::Pair && situation.setting() != Default::default();
+                let size = if is_alone { RUN } else { situation.size(state) };
+                self.entries.insert(state.ledger.add(NAME, situation.name(state), size), listed);
+            }
+        }
+    }
+
+    /// Situations of any moment under any load with any data, for a campaign that has tried all pairs.
+    fn combinations(&self, state: &State, rng: &mut Rng) -> Option<Vec<Situation>> {
+        let mut all = Vec::from_iter(self.entries.values().map(|listed| listed.situation));
+        all.retain(|situation| situation.size(state) < RUN);
+        let (load, data) = (rng.pick(&all)?.load, rng.pick(&all)?.data);
+        rng.shuffle(&mut all);
+        let role = state.faults[all[0].fault].role;
+        all.retain(|situation| state.faults[situation.fault].role == role);
+        all.truncate(RUN as usize / 2);
+        all.sort_by_key(|situation| state.is_suspect(&state.faults[situation.fault]));
+        Some(all.into_iter().map(|situation| Situation { load, data, ..situation }).collect())
+    }
+}
+
+impl PlanGenerator for Situations {
+    fn propose(&mut self, state: &State, seed: u64) -> Option<Proposal> {
+        let rank = |Listed { situation, tier }: &Listed| {
+            (state.is_suspect(&state.faults[situation.fault]), *tier, situation.setting())
+        };
+        let pending = self.entries.iter().filter(|(id, _)| state.ledger.is_pending(**id));
+        let (mut tries, mut strategy) = (Vec::new(), NAME);
+        let situations: Vec<Situation>;
+        if let Some((_, first)) = pending.clone().min_by_key(|(_, listed)| rank(listed)) {
+            // The restart of another role could repair what an episode has broken.
+            let role = |listed: &Listed| state.faults[listed.situation.fault].role;
+            let (mut taken, mut room) = (Vec::new(), RUN);
+            for (id, listed) in pending {
+                let size = listed.situation.size(state);
+                if rank(listed) == rank(first) && role(listed) == role(first) && size <= room {
+                    taken.push((listed.situation, *id));
+                    room -= size;
+                }
+            }
+            taken.sort_by_key(|(situation, _)| !state.faults[situation.fault].restarts_all());
+            (situations, tries) = taken.into_iter().unzip();
+            strategy = if first.tier == Tier::Sweep { SWEEP } else { NAME };
+        } else {
+            situations = self.combinations(state, &mut Rng::stream(seed, NAME))?;
+        }
+        let episodes = situations.iter().map(|situation| situation.episode(state, seed));
+        let plan = situation::plan(state, &Vec::from_iter(episodes), seed);
+        Some(Proposal { plan, strategy, parent: None, tries, data: situations[0].data })
+    }
+
+    fn observe(&mut self, state: &mut State, run: &Finished<'_>) {
+        let progress = &run.result.progress;
+        if progress.value_size > Some(0) {
+            let mut long = initial(state);
+            long.retain(|listed| listed.situation.data == Data::Long);
+            self.add(state, &long);
+        }
+        let last = run.tries.iter().take(progress.episodes.len()).next_back();
+        if let Some(Listed { situation, .. }) = last.and_then(|id| self.entries.get(id))
+            && progress.is_violated
+            && *situation == Situation::usual(situation.fault)
+        {
+            state.blamed.insert(situation.fault);
+        }
+    }
+}

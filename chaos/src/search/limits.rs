@@ -1,0 +1,158 @@
+//! What a workload or a mode rules out, and why. A requirement rules out only the entries that have it.
+
+use super::listed;
+use super::situation::{Data, Load};
+use crate::client::padding;
+use crate::faults::{self, upgrade};
+use crate::notation::units::ValueSize;
+use crate::plan::Property;
+use crate::workload::Workload;
+use crate::world::WorldKind;
+use chaos_node::Nanos;
+
+/// Whether a cause holds, and its name.
+type Cause = (bool, &'static str);
+
+fn first(causes: &[Cause]) -> Option<&'static str> {
+    causes.iter().find(|(holds, _)| *holds).map(|(_, cause)| *cause)
+}
+
+fn has_suite(workload: &Workload) -> Cause {
+    (workload.target.server.as_ref().is_some_and(|server| server.tests.is_some()), "`tests`")
+}
+
+fn checks_rates(workload: &Workload) -> Cause {
+    (workload.checks_rates(), "checking `stability` or `efficiency`")
+}
+
+/// `availability` promises responses in time only under the load that the workload describes.
+fn promises_latency(workload: &Workload) -> Cause {
+    (workload.checks.contains(&Property::AVAILABILITY), "checking `availability`")
+}
+
+fn is_inexact(world: WorldKind) -> Cause {
+    (world != WorldKind::Exact, "running without `--exact`")
+}
+
+/// Why faults cannot wait for the system.
+pub(super) fn of_scripts(workload: &Workload) -> Option<&'static str> {
+    first(&[
+        (!workload.has_default_duration, "`duration`"),
+        (workload.calm > Nanos::ZERO, "`calm`"),
+        checks_rates(workload),
+        // A workload with a new version is about that version.
+        (workload.faults.iter().any(|source| source.kind == upgrade::KIND.name), "`upgrade`"),
+        has_suite(workload),
+    ])
+}
+
+/// Why no script can check health between two faults.
+pub(super) fn of_episodes(workload: &Workload) -> Option<&'static str> {
+    let writes = workload.operations.iter().any(|(known, weight)| *weight > 0 && !known.reads);
+    let only_reads = workload.target.is_clientless() || !writes;
+    of_scripts(workload).or(first(&[(only_reads, "the lack of a `client` that writes")]))
+}
+
+/// Why no outage lasts for minutes. Test commands would run all the time.
+pub(super) fn of_minutes(workload: &Workload, world: WorldKind) -> Option<&'static str> {
+    first(&[
+        (!workload.has_default_duration, "`duration`"),
+        checks_rates(workload),
+        has_suite(workload),
+        (!workload.templates.is_empty(), "a test template"),
+        is_inexact(world),
+    ])
+}
+
+pub(super) fn of_load(workload: &Workload, load: Load) -> Option<&'static str> {
+    of_episodes(workload).or(first(&[
+        (!workload.has_default_rate, "`rate`"),
+        (load == Load::Saturated && !workload.has_default_clients, "`clients`"),
+        promises_latency(workload),
+    ]))
+}
+
+pub(super) fn of_data(workload: &Workload, world: WorldKind, data: Data) -> Option<&'static str> {
+    // The user's own rules may depend on what is stored.
+    let invariants =
+        (workload.invariants.iter().any(|invariant| invariant.check.is_some()), "`invariants`");
+    of_episodes(workload).or(match data {
+        Data::Tiny | Data::Empty => None,
+        Data::Aged(_) => of_load(workload, Load::Idle).or(of_minutes(workload, world)),
+        Data::Long => first(&[
+            (workload.padded_write().is_none(), "the kind of operations"),
+            (workload.max_value_size.is_some(), "`max_value_size`"),
+            invariants,
+            promises_latency(workload),
+            is_inexact(world),
+        ]),
+        Data::Writes(_) => first(&[
+            (!workload.has_default_rate, "`rate`"),
+            (!workload.has_default_keys, "`keys`"),
+            (workload.hot_keys.is_some(), "`hot_keys`"),
+            (!workload.refusals.is_empty(), "`refusals`"),
+            invariants,
+            (workload.cold_write().is_none(), "the kind of operations"),
+            promises_latency(workload),
+        ]),
+    })
+}
+
+/// Says how the program limits the size of values, if it does.
+pub(super) fn of_values(size: u32) -> Option<String> {
+    let limit = match size {
+        padding::MAX_SIZE => return None,
+        0 => "stay numbers".to_owned(),
+        size => format!("have at most {}", ValueSize(size)),
+    };
+    Some(format!("values {limit}, because a trial could not write longer ones and read them back"))
+}
+
+/// A sentence for each cause.
+pub(super) fn describe(workload: &Workload, world: WorldKind) -> Vec<String> {
+    let listed = listed::all(workload, world);
+    if let Some(cause) = first(&[
+        (!workload.is_external, "a protocol that chaos hosts"),
+        (!workload.script.is_empty(), "`steps`"),
+        (!workload.variants.is_empty(), "`variants`"),
+        (workload.faults.is_empty(), "`faults: []`"),
+        (!workload.swarm, "`swarm: false`"),
+        (listed.is_empty(), "the kind or the `lasts` or `when` of each fault"),
+    ]) {
+        return vec![format!("{cause} rules out the list of situations")];
+    }
+    let has_timing = workload
+        .faults
+        .iter()
+        .any(|source| source.waits() || !source.has_default_length || !source.has_default_interval);
+    let limits = [
+        (has_timing.then_some("`every`, `lasts` or `when`"), "other timings of its fault"),
+        (of_episodes(workload), "fault sequences"),
+        (of_load(workload, Load::Light), "lighter loads"),
+        (of_load(workload, Load::Saturated), "saturation"),
+        (of_data(workload, world, Data::Writes(0)), "thousands of writes"),
+        (of_data(workload, world, Data::Long), "other sizes of values"),
+        (of_data(workload, world, Data::Aged(Nanos::ZERO)), "idle minutes"),
+        (of_minutes(workload, world), "outages of minutes"),
+        (first(&[is_inexact(world)]), "faults at I/O points"),
+    ];
+    let mut limits: Vec<_> =
+        limits.into_iter().filter_map(|(cause, what)| Some((cause?, what))).collect();
+    limits.sort_by_key(|(cause, _)| *cause);
+    let mut sentences = Vec::new();
+    for same in limits.chunk_by(|one, other| one.0 == other.0) {
+        let excluded: Vec<_> = same.iter().map(|(_, what)| *what).collect();
+        sentences.push(format!("{} rules out {}", same[0].0, excluded.join(", ")));
+    }
+    let mut absent = faults::DefaultFaults::Thorough.kinds(workload.nodes);
+    absent.retain(|kind| workload.faults.iter().all(|source| source.kind != *kind));
+    let describe = |kind| match listed.iter().find(|fault| fault.form().kind() == kind) {
+        Some(implied) => format!("`{kind}` (except {})", implied.name),
+        None => format!("`{kind}`"),
+    };
+    if !absent.is_empty() {
+        let absent = Vec::from_iter(absent.into_iter().map(describe)).join(", ");
+        sentences.push(format!("the faults leave out {absent}"));
+    }
+    sentences
+}

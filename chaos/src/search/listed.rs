@@ -1,0 +1,295 @@
+//! The first dimension of a situation: each fault of the workload, with its victim and its length.
+
+use super::allowed::{self, Allowed, exposes};
+use super::situation::Victim;
+use super::state::State;
+use super::{limits, patterns};
+use crate::faults::disk::{Disk, DiskTrouble};
+use crate::faults::http::Outcome;
+use crate::faults::partition::Shape;
+use crate::faults::reset::{self, Reset};
+use crate::faults::slow_link::{self, SlowLink};
+use crate::faults::{Fault, NodeSpec, Source};
+use crate::network::Ppm;
+use crate::workload::{Workload, longest_timeout};
+use crate::world::{Storage, WorldKind};
+use chaos_node::{Nanos, NodeId};
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+/// An outage of this length outlasts the retries of most clients.
+const RETRIES: Nanos = Nanos::from_secs(12);
+const EVERY_SEGMENT: Ppm = Ppm(1_000_000);
+
+#[derive(Clone)]
+pub(super) struct ListedFault {
+    /// Each episode samples one.
+    pub forms: Vec<Fault>,
+    /// The first node of the role in whose runs it is injected, and all nodes of that role.
+    pub role: NodeId,
+    pub replicas: Vec<NodeId>,
+    pub victim: Victim,
+    pub lasts: Nanos,
+    pub is_long: bool,
+    /// Whether the workload states how far apart its injections are, so that a run has only one.
+    pub is_spaced: bool,
+    /// Whether a run can have it among other faults, with a check of health after each.
+    pub has_episodes: bool,
+    /// Such as `kill`.
+    pub label: &'static str,
+    /// Such as `kill of db`. The brief and the long fault share it.
+    pub name: String,
+}
+
+impl ListedFault {
+    pub fn form(&self) -> &Fault {
+        &self.forms[0]
+    }
+
+    /// Whether it is the crash of one node.
+    pub fn is_crash(&self) -> bool {
+        !matches!(self.victim, Victim::Own | Victim::Role)
+            && matches!(self.form(), Fault::Kill(_) | Fault::PowerCut(_))
+    }
+
+    pub fn restarts_all(&self) -> bool {
+        self.form().kills() && self.form().clone().victims_mut().copied() == Some(NodeSpec::All)
+    }
+
+    pub fn kills_all(&self) -> bool {
+        self.restarts_all() && !self.is_long && matches!(self.form(), Fault::Kill(_))
+    }
+
+    pub fn resets_all(&self) -> bool {
+        matches!(self.form(), Fault::Reset(reset) if reset.share == EVERY_SEGMENT)
+    }
+
+    /// Without latency, a client that reconnects at once would do so thousands of times a second.
+    pub fn latency(&self, workload: &Workload) -> Option<Fault> {
+        let slow = SlowLink { victims: NodeSpec::One, delay: Nanos::from_millis(20) }.into();
+        let is_implied = self.resets_all() && !workload.implied_faults.is_empty();
+        (is_implied && exposes(workload, self.role, slow_link::KIND.name)).then_some(slow)
+    }
+
+    /// The faults that break most systems come first, and dependencies before the roles that use them.
+    fn rank(&self) -> impl Ord + use<> {
+        let kind = match self.form() {
+            _ if matches!(self.victim, Victim::Node(_)) => 5,
+            Fault::Kill(_) => u8::from(!self.is_long),
+            Fault::Http(_) | Fault::Split(_) | Fault::Recreate(_) if !self.is_long => 2,
+            Fault::Pause(_) | Fault::Partition(_) | Fault::Reset(_) if self.is_long => 3,
+            Fault::PowerCut(_) | Fault::Disk(_) | Fault::Reset(_) if !self.is_long => 4,
+            _ => 6,
+        };
+        (kind, Reverse(self.role))
+    }
+}
+
+/// The faults whose length the workload leaves to chaos, and that leave no lasting change behind.
+fn listable(workload: &Workload) -> Vec<Allowed> {
+    let is_lasting = |form: &Fault| {
+        matches!(form, Fault::Wipe(_) | Fault::Command(_) | Fault::DateJump(_) | Fault::Upgrade(_))
+    };
+    let mut all = allowed::all(workload);
+    all.retain(|allowed| allowed.source.has_default_length && !allowed.forms().any(is_lasting));
+    all
+}
+
+/// Whether runs other than those of seeds can inject each fault of the workload several times.
+pub(super) fn are_all(State { workload, faults, .. }: &State) -> bool {
+    listable(workload).len() == workload.faults.len()
+        && limits::of_scripts(workload).is_none()
+        && faults.iter().all(|fault| !fault.is_spaced)
+}
+
+pub(super) fn role_of(workload: &Workload, node: NodeId) -> NodeId {
+    let replica = workload.target.server.as_ref().map_or(node.0, |server| server.replica_of(node));
+    NodeId(node.0 + 1 - replica)
+}
+
+/// An outage that outlasts the system's timeouts, for a fault of this usual length.
+pub(super) fn long_outage(workload: &Workload, usual: Nanos) -> Nanos {
+    let timeout = longest_timeout(workload).unwrap_or(usual);
+    (timeout * 3).min(RETRIES.max(timeout * 5 / 4))
+}
+
+/// In the order in which they are tried.
+pub(super) fn all(workload: &Workload, world: WorldKind) -> Vec<ListedFault> {
+    let nodes = workload.sizes().into_iter().min().unwrap_or(1);
+    let nodes = Vec::from_iter((1..=nodes).map(NodeId));
+    let is_peer =
+        |one: &NodeId, other: &NodeId| role_of(workload, *one) == role_of(workload, *other);
+    let (roles, sources) = (Vec::from_iter(nodes.chunk_by(is_peer)), listable(workload));
+    let mut list = List { workload, world, all: Vec::new() };
+    for allowed in &sources {
+        let (source, known) = (&allowed.source, list.all.len());
+        let may_hit_all = workload.target.has_roles() && !allowed.on(NodeSpec::All).is_empty();
+        for replicas in &roles {
+            if replicas.iter().all(|node| !allowed.on(NodeSpec::Node(*node)).is_empty()) {
+                let forms = allowed.on(NodeSpec::Node(replicas[0]));
+                list.add_for_role(source, &forms, replicas);
+                if may_hit_all && replicas.len() > 1 && matches!(forms[0], Fault::Kill(_)) {
+                    list.add(source, &forms, replicas, Victim::Role);
+                }
+            }
+        }
+        let is_aimed = list.all.len() > known;
+        let own = allowed.forms().filter(|form| !is_aimed || has_other_victims(form, workload));
+        let own: Vec<_> = own.cloned().collect();
+        // A restart of all nodes repairs the first role too. Links matter most between it and its dependencies.
+        let role = if own.iter().any(Fault::kills) { 0 } else { roles.len() - 1 };
+        list.add(source, &own, roles[role], Victim::Own);
+    }
+    if let Some(first) = sources.first() {
+        for replicas in roles {
+            list.add_for_role(&first.source, &implied(workload, replicas[0]), replicas);
+        }
+    }
+    list.all.sort_by_key(ListedFault::rank);
+    list.all
+}
+
+/// The extremes that a role gets if the workload does not list its faults.
+fn implied(workload: &Workload, role: NodeId) -> Vec<Fault> {
+    let victims = NodeSpec::Node(role);
+    let reset = |share| Fault::from(Reset { victims, share, at: None, between: None });
+    let mut faults = vec![Disk { victims, trouble: DiskTrouble::Full }.into()];
+    if workload.faults.iter().any(|source| source.kind == reset::KIND.name) {
+        faults.extend((workload.nodes > 1).then(|| reset(EVERY_SEGMENT)));
+    } else if role > NodeId(1) {
+        faults.extend([reset(Ppm(250_000)), reset(EVERY_SEGMENT)]);
+    }
+    faults.retain(|fault: &Fault| {
+        workload.implied_faults.contains(&fault.kind())
+            && exposes(workload, role, fault.kind())
+            // Only an episode restarts a store that has stopped writing after a disk error.
+            && (limits::of_episodes(workload).is_none() || !matches!(fault, Fault::Disk(_)))
+    });
+    faults
+}
+
+/// Whether a form does what no fault of one node does.
+fn has_other_victims(form: &Fault, workload: &Workload) -> bool {
+    if let Fault::Partition(partition) = form {
+        return workload.nodes > 2
+            && !workload.target.has_roles()
+            && !matches!(partition.shape, Shape::One | Shape::Leader);
+    }
+    workload.nodes > 1 && form.kills() && form.clone().victims_mut().copied() == Some(NodeSpec::All)
+}
+
+struct List<'a> {
+    workload: &'a Workload,
+    world: WorldKind,
+    all: Vec<ListedFault>,
+}
+
+impl List<'_> {
+    fn has_leader(&self, replicas: &[NodeId]) -> bool {
+        replicas.len() > 1
+            && (!self.workload.target.has_roles() || patterns::reports_leaders(self.workload))
+            && limits::of_episodes(self.workload).is_none()
+    }
+
+    fn add_for_role(&mut self, source: &Source, forms: &[Fault], replicas: &[NodeId]) {
+        self.add(source, forms, replicas, Victim::Leader);
+        if self.has_leader(replicas) && source.has_default_interval {
+            self.add(source, forms, replicas, Victim::Follower);
+        }
+        // Nodes of one role differ: one has founded the cluster, or comes first in the configuration of its clients.
+        if replicas.len() > 1
+            && matches!(forms, [Fault::Kill(_) | Fault::Pause(_) | Fault::Partition(_), ..])
+        {
+            for node in replicas {
+                self.add(source, forms, replicas, Victim::Node(*node));
+            }
+        }
+    }
+
+    fn add(&mut self, source: &Source, forms: &[Fault], replicas: &[NodeId], victim: Victim) {
+        let mut by_label = BTreeMap::<_, Vec<_>>::new();
+        for form in forms {
+            if form.trouble().and_then(self.world.limits(Storage::Kernel)).is_none() {
+                by_label.entry(label(form)).or_default().push(form.clone());
+            }
+        }
+        for (label, forms) in by_label {
+            let brief = ListedFault {
+                name: format!("{label}{}", self.describe(victim, replicas, &forms[0])),
+                forms,
+                role: replicas[0],
+                replicas: replicas.to_vec(),
+                victim,
+                lasts: source.lasts,
+                is_long: false,
+                is_spaced: !source.has_default_interval,
+                has_episodes: source.has_default_interval
+                    && limits::of_episodes(self.workload).is_none(),
+                label,
+            };
+            if self.causes_timeouts(&brief) {
+                let lasts = long_outage(self.workload, source.lasts);
+                self.all.push(ListedFault { lasts, is_long: true, ..brief.clone() });
+                if matches!(victim, Victim::Node(_) | Victim::Role) || brief.resets_all() {
+                    continue;
+                }
+            }
+            self.all.push(brief);
+        }
+    }
+
+    fn describe(&self, victim: Victim, replicas: &[NodeId], form: &Fault) -> String {
+        let target = &self.workload.target;
+        let role = target.server.as_ref().and_then(|server| server.role_of(replicas[0]));
+        let role = match role {
+            Some(role) if target.has_roles() => format!(" of {}", role.name),
+            _ => String::new(),
+        };
+        match victim {
+            Victim::Leader if self.has_leader(replicas) => format!(" of the leader{role}"),
+            Victim::Leader => role,
+            Victim::Follower => format!(" of a follower{role}"),
+            Victim::Node(node) => format!(" of {}", target.names().of(node)),
+            Victim::Role => format!(" of all nodes{role}"),
+            Victim::Own if has_other_victims(form, self.workload) => " of several nodes".to_owned(),
+            Victim::Own => String::new(),
+        }
+    }
+
+    /// Whether a program under test waits for the victim, so that the length of the fault matters.
+    fn causes_timeouts(&self, fault: &ListedFault) -> bool {
+        let has_peer = self.workload.nodes > 1 || self.workload.target.has_client_program();
+        match fault.form() {
+            Fault::Pause(_) | Fault::Partition(_) | Fault::SlowLink(_) | Fault::Http(_) => true,
+            Fault::Reset(_) => has_peer,
+            form @ (Fault::Kill(_) | Fault::PowerCut(_)) => {
+                has_peer && !has_other_victims(form, self.workload)
+            }
+            _ => false,
+        }
+    }
+}
+
+/// Forms with different labels are tried separately.
+fn label(form: &Fault) -> &'static str {
+    match form {
+        Fault::Disk(disk) => match disk.trouble {
+            DiskTrouble::Slow { .. } => "slow disk",
+            DiskTrouble::Full => "full disk",
+            DiskTrouble::Broken => "failed fsync",
+            DiskTrouble::BitFlip => "bit flip",
+            DiskTrouble::Unreadable => "read error",
+        },
+        Fault::Http(http) => match (http.failure.outcome, http.failure.is_after) {
+            (Outcome::Status(_), false) => "HTTP error",
+            (Outcome::Status(_), true) => "HTTP error after a request took effect",
+            (Outcome::Delay(_), _) => "late HTTP response",
+            (Outcome::Truncated, _) => "cut HTTP response",
+        },
+        Fault::Reset(reset) if reset.share == EVERY_SEGMENT => "reset of every connection",
+        Fault::Links(_) => "bad links",
+        Fault::Slow(_) => "slowdown",
+        Fault::Clock(_) => "clock skew",
+        other => other.kind(),
+    }
+}
