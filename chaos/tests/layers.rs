@@ -11,7 +11,7 @@ const LAYERS: &str = "
     notation faults plan targets validation crash_reports election facts stack_trace
     properties check finding story
     nemesis driver world
-    search experiment shrink seeds simulation";
+    experiment search shrink seeds simulation";
 
 fn rank(module: &str) -> Option<usize> {
     LAYERS.split_whitespace().position(|listed| listed == module)

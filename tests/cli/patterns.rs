@@ -29,12 +29,12 @@ const STANDBY: &str = "  leader: 'leader of term (\\d+)'\nnodes: 2\nfaults: [pau
 
 #[test(slow, needs(Kernel, Python))]
 fn a_leader_stays_silent_until_a_slow_standby_takes_over() {
-    let found = run("standby 1", STANDBY, "-n 2").code(1);
-    assert!(found.err.contains("run 2 (patterns): election-safety violated"), "{found}");
-    let fixed = run("standby 2", STANDBY, "-n 2").code(0);
+    let found = run("standby 1", STANDBY, "-n 4").code(1);
+    assert!(found.err.contains("(patterns): election-safety violated"), "{found}");
+    let fixed = run("standby 2", STANDBY, "-n 4").code(0);
     assert!(fixed.out.contains("caused   1 failover"), "{fixed}");
     assert!(fixed.out.contains("note[reaction-missed]"), "n1 never leads again: {fixed}");
-    let seeds = run("standby 1", STANDBY, "-n 2 --random").code(0);
+    let seeds = run("standby 1", STANDBY, "-n 4 --random").code(0);
     assert!(seeds.out.contains("warning[no-failover]"), "{seeds}");
 }
 
@@ -55,7 +55,7 @@ fn a_stuck_replica_needs_a_drill_which_leaves_it_alive() {
 #[test(slow, needs(Kernel, Python))]
 fn a_pattern_that_waits_in_vain_for_a_stuck_replica_is_repeated_with_a_drill() {
     let keys = "nodes: 3\nfaults: [kill: {}]";
-    let found = run("stuck-n3", keys, "-n 3 --fail-fast").code(1);
+    let found = run("stuck-n3", keys, "-n 12 --fail-fast").code(1);
     assert!(found.err.contains("(drill): recovery violated"), "{found}");
     run("sound", keys, "-n 3").code(0);
 }

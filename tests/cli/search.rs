@@ -66,7 +66,7 @@ fn a_kill_between_two_renames_is_found_and_kept_as_a_regression() {
     set_server(&home, true);
     let fixed = run(&home, "--seed 900 -n 1").code(0);
     assert!(
-        fixed.out.contains("0 still failing") && fixed.out.contains("`-n 8` completes it"),
+        fixed.out.contains("0 still failing") && fixed.out.contains("0 of 1 single outage"),
         "{fixed}"
     );
 }
@@ -159,7 +159,7 @@ FIXED = True
         edit("w.yaml", "  client:", "  ready: joined\n  client:");
         edit("server.py", "while True:", "print('joined')\nwhile True:");
         edit("w.yaml", "\nkeys: 1", "\nkeys: 1\nclients: 1\noperations: { get: 1 }");
-        let ended = run(&home, "--seed 1 --shard 9/9 -n 9").code(code);
+        let ended = run(&home, "--seed 1 -n auto --fail-fast").code(code);
         assert!(is_fixed || ended.words().contains("during the first startup"), "{ended}");
     }
 }

@@ -79,7 +79,7 @@ fn a_verification_continues_in_each_of_its_stages() {
 #[test(slow, needs(Kernel, Python))]
 fn data_that_expires_while_a_run_idles_is_not_blamed() {
     let home = store("expires", "keys: 2\nclients: 2\nfaults: [pause: {}]");
-    let ended = home.uncached("run w.yaml --exact --seed 1 -n 10 --no-shrink", &[]).code(2);
+    let ended = home.uncached("run w.yaml --exact --seed 1 -n auto --no-shrink", &[]).code(2);
     assert!(ended.words().contains("without requests, even without a fault"), "{ended}");
 }
 

@@ -519,7 +519,7 @@ diagnostics! {
 
     /// The largest amounts in a run with a verdict. A bug beyond them would have gone unnoticed.
     Note "amounts-tried" AmountsTried { writes: u64, outage: Nanos, idle: Nanos }
-    => ("runs had up to {}, an outage of {}, and {} of idleness", count(*writes, "write"), span(*outage), span(*idle)),
+    => ("runs had up to {}, {} outage and {} idle time", count(*writes, "write"), amount(*outage), amount(*idle)),
     fix: "Amounts grow with the campaign, and a large `-n` or `--budget` goes beyond those of `-n auto`";
 
     /// Keys of the workload, the mode or the program keep the search from trying some situations.
@@ -631,6 +631,10 @@ fn mode(world: WorldKind) -> &'static str {
         WorldKind::Exact => "with `--exact`",
         WorldKind::Processes => "in real time",
     }
+}
+
+fn amount(time: Nanos) -> String {
+    if time == Nanos::ZERO { "no".to_owned() } else { format!("{} of", span(time)) }
 }
 
 #[cfg(test)]

@@ -10,8 +10,8 @@ use crate::finding::{Case, Id};
 use chaos_checker::EventType;
 use chaos_node::Nanos;
 
-/// Any outage may last this long, so a system under test must keep its data for that time.
-const MIN_PAUSE: Nanos = Nanos::from_secs(60);
+/// An ordinary outage may last this long, so a system under test must keep its data for that time.
+const MIN_PAUSE: Nanos = Nanos::from_secs(30);
 /// The operations of each client in the control.
 const OPERATIONS: usize = 4;
 

@@ -52,12 +52,13 @@ impl ListedFault {
             && matches!(self.form(), Fault::Kill(_) | Fault::PowerCut(_))
     }
 
-    pub fn restarts_all(&self) -> bool {
-        self.form().kills() && self.form().clone().victims_mut().copied() == Some(NodeSpec::All)
+    /// Faults of one group may share a run. The restart of another role could repair what an episode has broken.
+    pub fn group(&self) -> Option<NodeId> {
+        (self.victim != Victim::Own || !self.form().kills()).then_some(self.role)
     }
 
     pub fn kills_all(&self) -> bool {
-        self.restarts_all() && !self.is_long && matches!(self.form(), Fault::Kill(_))
+        !self.is_long && matches!(self.form(), Fault::Kill(kill) if kill.victims == NodeSpec::All)
     }
 
     pub fn resets_all(&self) -> bool {
@@ -81,7 +82,7 @@ impl ListedFault {
             Fault::PowerCut(_) | Fault::Disk(_) | Fault::Reset(_) if !self.is_long => 4,
             _ => 6,
         };
-        (kind, Reverse(self.role))
+        (kind, Reverse(self.group()))
     }
 }
 
@@ -136,9 +137,8 @@ pub(super) fn all(workload: &Workload, world: WorldKind) -> Vec<ListedFault> {
         let is_aimed = list.all.len() > known;
         let own = allowed.forms().filter(|form| !is_aimed || has_other_victims(form, workload));
         let own: Vec<_> = own.cloned().collect();
-        // A restart of all nodes repairs the first role too. Links matter most between it and its dependencies.
-        let role = if own.iter().any(Fault::kills) { 0 } else { roles.len() - 1 };
-        list.add(source, &own, roles[role], Victim::Own);
+        // Links matter most between the first role and its dependencies.
+        list.add(source, &own, roles[roles.len() - 1], Victim::Own);
     }
     if let Some(first) = sources.first() {
         for replicas in roles {

@@ -1,7 +1,7 @@
 """A log of records. With `wraps` their length has 16 bits, and with `cuts` a value has at most 300 bytes.
 
 With `dies` a longer value ends the program, and with `numbers` any text does. With `forgets`, a restart
-empties a log of over 10,000 records.
+empties a log of over 3,000 records.
 """
 
 import _socket
@@ -15,7 +15,7 @@ while (record := stored[start + WIDTH : start + WIDTH + int.from_bytes(stored[st
     key, values[key] = record.split()
     start += WIDTH + len(record)
     records += 1
-if "forgets" in sys.argv and records > 10_000:
+if "forgets" in sys.argv and records > 3000:
     values, start = {}, 0
 os.ftruncate(log, start)
 

@@ -5,7 +5,7 @@
 
 use super::{Finished, PlanGenerator, Proposal};
 use crate::faults::Fault;
-use crate::search::ledger::{EntryId, RUN};
+use crate::search::ledger::{EntryId, RUN, Status};
 use crate::search::listed::ListedFault;
 use crate::search::schedule::Share;
 use crate::search::situation::{self, Data, Load, Moment, Situation, Victim};
@@ -116,14 +116,14 @@ impl Situations {
         }
     }
 
-    /// Situations of any moment under any load with any data, for a campaign that has tried all pairs.
+    /// Situations of any moment under any load with any data, for a campaign that has tried all its entries.
     fn combinations(&self, state: &State, rng: &mut Rng) -> Option<Vec<Situation>> {
         let mut all = Vec::from_iter(self.entries.values().map(|listed| listed.situation));
         all.retain(|situation| situation.size(state) < RUN);
         let (load, data) = (rng.pick(&all)?.load, rng.pick(&all)?.data);
         rng.shuffle(&mut all);
-        let role = state.faults[all[0].fault].role;
-        all.retain(|situation| state.faults[situation.fault].role == role);
+        let role = state.faults[all[0].fault].group();
+        all.retain(|situation| state.faults[situation.fault].group() == role);
         all.truncate(RUN as usize / 2);
         all.sort_by_key(|situation| state.is_suspect(&state.faults[situation.fault]));
         Some(all.into_iter().map(|situation| Situation { load, data, ..situation }).collect())
@@ -136,28 +136,26 @@ impl PlanGenerator for Situations {
             (state.is_suspect(&state.faults[situation.fault]), *tier, situation.setting())
         };
         let pending = self.entries.iter().filter(|(id, _)| state.ledger.is_pending(**id));
-        let (mut tries, mut strategy) = (Vec::new(), NAME);
-        let situations: Vec<Situation>;
+        let (mut situations, mut tries, mut strategy) = (Vec::new(), Vec::new(), NAME);
         if let Some((_, first)) = pending.clone().min_by_key(|(_, listed)| rank(listed)) {
-            // The restart of another role could repair what an episode has broken.
-            let role = |listed: &Listed| state.faults[listed.situation.fault].role;
-            let (mut taken, mut room) = (Vec::new(), RUN);
+            let role = |listed: &Listed| state.faults[listed.situation.fault].group();
+            let mut room = RUN;
             for (id, listed) in pending {
                 let size = listed.situation.size(state);
                 if rank(listed) == rank(first) && role(listed) == role(first) && size <= room {
-                    taken.push((listed.situation, *id));
+                    situations.push(listed.situation);
+                    tries.push(*id);
                     room -= size;
                 }
             }
-            taken.sort_by_key(|(situation, _)| !state.faults[situation.fault].restarts_all());
-            (situations, tries) = taken.into_iter().unzip();
             strategy = if first.tier == Tier::Sweep { SWEEP } else { NAME };
-        } else {
+        } else if state.ledger.runs(Status::Pending) == 0 {
             situations = self.combinations(state, &mut Rng::stream(seed, NAME))?;
         }
+        let data = situations.first()?.data;
         let episodes = situations.iter().map(|situation| situation.episode(state, seed));
         let plan = situation::plan(state, &Vec::from_iter(episodes), seed);
-        Some(Proposal { plan, strategy, parent: None, tries, data: situations[0].data })
+        Some(Proposal { plan, strategy, parent: None, tries, data })
     }
 
     fn observe(&mut self, state: &mut State, run: &Finished<'_>) {
