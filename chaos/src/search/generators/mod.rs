@@ -57,6 +57,7 @@ pub(super) struct Finished<'a> {
 
 /// Those that have anything to try in this workload.
 pub(super) fn open(state: &mut State) -> Vec<Share> {
+    let has_scripts = points::applies(state) || state.faults.iter().any(|fault| fault.has_episodes);
     let all = [
         sequences::open(state, Family::Churn, 8),
         situations::open(state, 6),
@@ -64,7 +65,7 @@ pub(super) fn open(state: &mut State) -> Vec<Share> {
         points::open(state, 3),
         amounts::open(state, 2),
         sequences::open(state, Family::CrashLoop, 2),
-        children::open(state, if points::applies(state) { 1 } else { 6 }),
+        children::open(state, if has_scripts { 1 } else { 6 }),
         startup::open(state, 1),
     ];
     let mut shares = Vec::from_iter(all.into_iter().flatten());
