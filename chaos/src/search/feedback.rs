@@ -15,6 +15,7 @@ use crate::plan::script::Act;
 use crate::world::WorldKind;
 use chaos_checker::EventType;
 use chaos_node::{Nanos, Rng};
+use chaos_property::ScriptEnd;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -26,11 +27,7 @@ pub fn feedback(plan: &Plan, execution: &Recorded) -> Vec<Sighting> {
     let ready = execution.phases.ready.unwrap_or_default();
     let from = match plan.lineage.as_ref().and_then(|it| it.parent) {
         None => Some(ready),
-        Some(_) => execution
-            .faults
-            .iter()
-            .find(|it| it.index + 1 == plan.faults.len())
-            .and_then(|it| it.applied),
+        Some(_) => before_drill(execution).last().and_then(|own| own.applied),
     };
     let Some(from) = from.map(|from| from.saturating_sub(ready)) else { return Vec::new() };
     let assertions = Note::all(execution).filter_map(|(traced, note)| {
@@ -39,13 +36,8 @@ pub fn feedback(plan: &Plan, execution: &Recorded) -> Vec<Sighting> {
             matches!(hit.assertion.kind, AssertionKind::Sometimes | AssertionKind::Reachable);
         let (feature, at) =
             (Feature::Assertion(hit.assertion.message), traced.time.saturating_sub(ready));
-        (is_rare && hit.holds).then_some(Sighting {
-            feature,
-            node: traced.node,
-            occurrence: 0,
-            at,
-            count: 1,
-        })
+        let sighting = Sighting { feature, node: traced.node, occurrence: 0, at, count: 1 };
+        (is_rare && hit.holds).then_some(sighting)
     });
     let mut all: BTreeMap<_, Vec<Sighting>> = BTreeMap::new();
     let sightings = MachineLog::of(execution).points.into_iter().chain(assertions);
@@ -81,7 +73,7 @@ pub struct Progress {
     /// The names of what it was to try.
     pub entries: Vec<String>,
     /// For each episode that began before the violation, whether its faults were injected, and at their I/O point.
-    /// Empty without a verdict.
+    /// Empty if they have no verdict.
     pub episodes: Vec<bool>,
     pub(super) is_violated: bool,
     /// The name of the episode that showed the violation.
@@ -102,10 +94,20 @@ pub struct Progress {
 
 impl Progress {
     /// Takes the run before its trials.
-    pub fn measure(&mut self, run @ Case { plan, execution, .. }: &Case) {
-        (self.episodes, self.backlog_pace) = (episodes(run), backlog_pace(plan, execution));
-        if let Some(LIST | SWEEP) = plan.lineage.as_ref().map(|lineage| &*lineage.strategy) {
-            self.failed_in = self.entries.iter().take(self.episodes.len()).next_back().cloned();
+    pub fn measure(&mut self, Case { plan, execution, outcomes, .. }: &Case) {
+        let seen = foremost(outcomes).and_then(|violation| violation.time);
+        self.episodes = episodes(plan, execution, seen);
+        self.backlog_pace = backlog_pace(plan, execution);
+        // Any episode may have caused a violation that none of them has noticed.
+        let is_ambiguous = self.entries.len() > 1
+            && execution.script == Some(ScriptEnd::Passed)
+            && seen.is_none_or(|seen| Some(seen) > execution.phases.healed);
+        match plan.lineage.as_ref().map(|lineage| &*lineage.strategy) {
+            Some(LIST | SWEEP) if !is_ambiguous => {
+                self.failed_in = self.entries.iter().take(self.episodes.len()).next_back().cloned();
+            }
+            Some(SWEEP) if seen.is_some() && plan.boot.is_some() => self.episodes.clear(),
+            _ => {}
         }
         let writes =
             execution.history.iter().filter(|event| plan.write.as_deref() == Some(&event.f));
@@ -133,13 +135,12 @@ impl Progress {
     }
 }
 
-fn episodes(Case { plan, execution, outcomes, .. }: &Case) -> Vec<bool> {
+fn episodes(plan: &Plan, execution: &Recorded, seen: Option<Nanos>) -> Vec<bool> {
     if plan.script.is_empty() {
         // The last fault of a child is its own. A seed has no fault that it must inject.
         let last = before_drill(execution).last().filter(|_| plan.lineage.is_some());
         return vec![last.is_none_or(|record| record.applied.is_some())];
     }
-    let seen = foremost(outcomes).and_then(|violation| violation.time);
     let begun = patterns_begun(execution, seen);
     // Each step of an episode injects one fault, so steps and records are in the same order.
     let mut records = before_drill(execution).iter();

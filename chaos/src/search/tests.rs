@@ -156,7 +156,10 @@ fn the_order_of_completion_and_the_point_of_resumption_change_no_plan() {
             match rng.below(10) {
                 0 => progress.episodes.clear(),
                 1 => progress.episodes[0] = false,
-                2 => (progress.episodes, progress.is_violated) = (vec![true], true),
+                2 => {
+                    (progress.episodes, progress.is_violated) = (vec![true], true);
+                    progress.failed_in = progress.entries.first().cloned();
+                }
                 3 => {
                     (progress.spent.probes, progress.spent.probe_cost) =
                         (vec![Probe::Throughput], 9000)
@@ -271,6 +274,7 @@ fn after_a_finding_the_search_prefers_what_that_does_not_explain() {
     let edit = &|_: &Plan, progress: &mut Progress| {
         if let Some(index) = progress.entries.iter().position(|name| name.contains("pause")) {
             (progress.episodes, progress.is_violated) = (vec![true; index + 1], true);
+            progress.failed_in = Some(progress.entries[index].clone());
         }
     };
     let campaign = Campaign::new("nodes: 1\nkeys: 2", Exact, Scope::WHOLE);

@@ -64,7 +64,7 @@ pub(super) fn open(state: &mut State) -> Vec<Share> {
         sequences::open(state, Family::Deck, 3),
         points::open(state, 3),
         amounts::open(state, 2),
-        sequences::open(state, Family::CrashLoop, 2),
+        sequences::open(state, Family::CrashLoop, if state.workload.nodes == 1 { 5 } else { 2 }),
         children::open(state, if has_scripts { 1 } else { 6 }),
         startup::open(state, 1),
     ];

@@ -140,10 +140,10 @@ impl PlanGenerator for Situations {
         if let Some((_, first)) = pending.clone().min_by_key(|(_, listed)| rank(listed)) {
             let role = |listed: &Listed| state.faults[listed.situation.fault].group();
             let mut room = RUN;
-            for (id, listed) in pending {
-                let size = listed.situation.size(state);
+            for (id, listed @ Listed { situation, .. }) in pending {
+                let size = if state.ledger[*id].was_missed { RUN } else { situation.size(state) };
                 if rank(listed) == rank(first) && role(listed) == role(first) && size <= room {
-                    situations.push(listed.situation);
+                    situations.push(*situation);
                     tries.push(*id);
                     room -= size;
                 }
@@ -167,7 +167,7 @@ impl PlanGenerator for Situations {
         }
         let last = run.tries.iter().take(progress.episodes.len()).next_back();
         if let Some(Listed { situation, .. }) = last.and_then(|id| self.entries.get(id))
-            && progress.is_violated
+            && progress.failed_in.is_some()
             && *situation == Situation::usual(situation.fault)
         {
             state.blamed.insert(situation.fault);
