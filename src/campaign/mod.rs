@@ -108,7 +108,7 @@ impl Campaign {
         let (mut recalled, known) = (BTreeMap::new(), &Executions::default());
         if let Some((journal, _)) = self.resumed.take() {
             for run in journal.runs().unavailable()? {
-                if run.progress.generator.is_some() {
+                if !run.progress.is_empty() {
                     recalled.insert(self.spec.start.turn(&run.workload, run.seed), run.clone());
                 }
                 results.recalled(run);

@@ -67,7 +67,7 @@ fn the_number_of_writes_grows_until_a_store_loses_data() {
     let short = run(&home, "-n 3").code(0);
     assert!(short.out.contains("note[amounts-tried]"), "{short}");
     let found = run(&home, "-n auto --fail-fast --no-shrink -j 1").code(1);
-    assert!(found.out.contains("kill after 3200 writes"), "{found}");
+    assert!(found.out.contains("kill with 3200 writes"), "{found}");
 }
 
 #[test(slow, needs(Kernel, Python))]

@@ -40,6 +40,8 @@ class Result:
     rejected: list[str] = field(default_factory=list)
     # The CPU seconds at the end of each run. The journal says what each has tried.
     ends: list[float] = field(default_factory=list)
+    # The situation that showed the bug, or else the generator of its run.
+    found_by: str = ""
 
 
 def generic_workload(bug: Bug) -> str:
@@ -110,6 +112,8 @@ class Trial:
                 reason = rejection(self.bug, folder, chaos)
                 if not reason:
                     result.found, result.cpu_seconds, kept["found"] = True, run.cpu_seconds, folder
+                    progress = run.entry.get("progress", {})
+                    result.found_by = progress.get("failed_in") or progress.get("generator") or ""
                     break
                 result.rejected.append(f"run {result.runs}: {reason}")
                 if len(kept) < KEPT_REJECTIONS:

@@ -6,6 +6,7 @@ from pathlib import Path
 from benches.hunt.benchmark.generic import Result, Trial
 
 TITLES = {"default": "default search", "random": "`--random`"}
+EARLY_SECONDS = (10, 30)
 
 
 def row(*cells: str) -> None:
@@ -24,7 +25,8 @@ def hits(trials: list[Trial]) -> str:
 def sample(result: Result | None) -> str:
     if not result:
         return "not tried"
-    return f"run {result.runs}, {result.cpu_seconds:.0f} s" if result.found else f"missed in {result.runs}"
+    cause = f" ({result.found_by})" if result.found_by else ""
+    return f"run {result.runs}, {result.cpu_seconds:.0f} s{cause}" if result.found else f"missed in {result.runs}"
 
 
 def cell(trials: list[Trial]) -> str:
@@ -68,3 +70,5 @@ def print_tables(trials: list[Trial], baseline: Path | None) -> None:
             builds = ", ".join(sorted({it.chaos[:8] for it in measured}))
             cost = f"{sum(it.runs for it in measured)} runs, {sum(it.cpu_seconds for it in measured) / 60:.0f} CPU minutes"
             print(f"* {title}: {bugs_found(own)} bugs, {hits(own)} hits, {cost}; SHA-256 of chaos: {builds}")
+            times = [result.cpu_seconds for result in measured if result.found]
+            print("  *", ", ".join(f"{sum(time <= limit for time in times)} hits within {limit} s" for limit in EARLY_SECONDS))

@@ -519,7 +519,7 @@ diagnostics! {
 
     /// The largest amounts in a run with a verdict. A bug beyond them would have gone unnoticed.
     Note "amounts-tried" AmountsTried { writes: u64, outage: Nanos, idle: Nanos }
-    => ("runs had up to {}, {} outage and {} idle time", count(*writes, "write"), amount(*outage), amount(*idle)),
+    => ("runs had up to {}", amounts(*writes, *outage, *idle)),
     fix: "Amounts grow with the campaign, and a large `-n` or `--budget` goes beyond those of `-n auto`";
 
     /// Keys of the workload, the mode or the program keep the search from trying some situations.
@@ -633,8 +633,13 @@ fn mode(world: WorldKind) -> &'static str {
     }
 }
 
-fn amount(time: Nanos) -> String {
-    if time == Nanos::ZERO { "no".to_owned() } else { format!("{} of", span(time)) }
+/// Those that are not zero.
+fn amounts(writes: u64, outage: Nanos, idle: Nanos) -> String {
+    let time =
+        |time: Nanos, what| (time > Nanos::ZERO).then(|| format!("{} of {what}", span(time)));
+    let writes = (writes > 0).then(|| count(writes, "write"));
+    let all = [writes, time(outage, "outage"), time(idle, "idle time")];
+    Vec::from_iter(all.into_iter().flatten()).join(", ")
 }
 
 #[cfg(test)]

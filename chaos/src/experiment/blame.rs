@@ -2,7 +2,7 @@
 
 use super::lab::Lab;
 use super::{acceptance, control, expiry, jobs};
-use crate::check::Property;
+use crate::check::{Property, Verdict};
 use crate::diagnostic::Diagnostic;
 use crate::finding::Case;
 
@@ -11,9 +11,20 @@ pub(super) async fn settle(lab: &Lab, case: Case) -> (Case, Vec<Diagnostic>) {
     let mut diagnostics = Vec::new();
     let case = jobs::without_jobs(lab, case, &mut diagnostics).await;
     let mut case = expiry::excuse(lab, case).await;
-    for doubt in
-        [control::refusal(lab, &case).await, control::hang(lab, &case).await].into_iter().flatten()
-    {
+    if case.plan.baseline.starts_empty && !case.execution.faults.is_empty() {
+        for outcome in &mut case.outcomes {
+            if let Verdict::Unknown(reason) = &mut outcome.verdict {
+                reason
+                    .insert_str(0, "a restart before the first write may have broken the system: ");
+            }
+        }
+    }
+    let doubts = [
+        control::refusal(lab, &case).await,
+        control::hang(lab, &case).await,
+        control::concurrency(lab, &case).await,
+    ];
+    for doubt in doubts.into_iter().flatten() {
         case = case.doubting(&[Property::RECOVERY], &doubt.reason, &lab.context.accepted);
         diagnostics.extend(doubt.diagnostic);
     }

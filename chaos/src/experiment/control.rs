@@ -8,7 +8,8 @@ use crate::check::PropertyExt;
 use crate::check::control::{self, Cause, Diagnosis};
 use crate::check::{Property, Violation, foremost};
 use crate::diagnostic::Diagnostic;
-use crate::facts::notes::Note;
+use crate::facts::notes::{Comparison, Note};
+use crate::facts::probe::Probe;
 use crate::finding::{Case, Signature};
 use crate::plan::Plan;
 use crate::plan::server::ClientRules;
@@ -61,6 +62,23 @@ pub(super) async fn hang(lab: &Lab, case: &Case) -> Option<Doubt> {
     let calm = lab.execute(Purpose::Control, calm).await.filter(has_hung)?;
     let reason = format!("also in a control without faults, {}", calm.execution.trouble.as_ref()?);
     Some(Doubt { reason, diagnostic: Some(Diagnostic::ClientUnresponsive) })
+}
+
+/// Concurrent reads that fail at the end violate `recovery` only if they succeed without faults. More data may have made them
+/// slower, so that they meet a limit that was always there.
+pub(super) async fn concurrency(lab: &Lab, case: &Case) -> Option<Doubt> {
+    let has_lost = |case: &Case| {
+        Note::all(&case.execution).any(|(_, note)| {
+            matches!(note, Note::Comparison(Comparison { loss: Some(loss), .. }) if matches!(loss.probe, Probe::Concurrent(_)))
+        })
+    };
+    if !(case.violates(Property::RECOVERY) && has_lost(case)) {
+        return None;
+    }
+    lab.execute(Purpose::Control, without_faults(case)).await.filter(has_lost)?;
+    let reason = "concurrent reads that succeeded at first failed in the end, also in a control without faults. \
+                  If the server limits them by design, add its response to `refused` and `refusals`. Otherwise that is a bug";
+    Some(Doubt { reason: reason.to_owned(), diagnostic: None })
 }
 
 /// The operations of a run without its faults. It has no overtime, so it checks only what has no time limit.

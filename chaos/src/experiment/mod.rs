@@ -29,6 +29,7 @@ mod blame;
 pub mod control;
 mod drill;
 mod expiry;
+pub mod growth;
 mod jobs;
 mod lab;
 pub mod measurement;

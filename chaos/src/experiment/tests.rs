@@ -300,6 +300,22 @@ fn a_refusal_is_blamed_on_the_faults_only_if_its_control_passes() {
 }
 
 #[test]
+fn lost_concurrency_is_blamed_only_if_its_control_keeps_it() {
+    use crate::facts::notes::{Comparison, Loss, Note};
+    fn narrow_if(condition: bool, mut execution: Recorded) -> Recorded {
+        let loss = Loss { probe: Probe::Concurrent(8), node: NodeId(1), reason: "busy".to_owned() };
+        let comparison = Comparison { operations: 2, loss: condition.then_some(loss) };
+        execution.record(execution.phases.end, NodeId(1), Note::Comparison(comparison));
+        execution
+    }
+    let programs: [Program; 2] =
+        [|plan| narrow_if(has(plan, "kill"), durable(plan)), |plan| narrow_if(true, durable(plan))];
+    let status =
+        |program| examined(of_server("kill"), program, &accepting(&[])).value.case.status();
+    assert_eq!(programs.map(status), [Status::Invalid, Status::Unknown]);
+}
+
+#[test]
 fn an_outage_under_a_pause_gets_a_drill_only_if_a_kill_is_survived() {
     fn cluster(survives: [bool; 2], plan: &Plan) -> Recorded {
         let (at, mut execution) = (Nanos::from_millis, durable(plan));

@@ -3,6 +3,7 @@
 use super::state::State;
 use super::{LIST, SWEEP};
 use crate::check::{Status, foremost};
+use crate::client::padding;
 use crate::experiment::{Spent, backlog_pace};
 use crate::facts::Recorded;
 use crate::facts::machine_log::{Feature, MachineLog, Sighting};
@@ -109,8 +110,8 @@ impl Progress {
             Some(SWEEP) if seen.is_some() && plan.boot.is_some() => self.episodes.clear(),
             _ => {}
         }
-        let writes =
-            execution.history.iter().filter(|event| plan.write.as_deref() == Some(&event.f));
+        let is_write = |f: &str| plan.write.as_deref() == Some(f) || padding::stores_value(f);
+        let writes = execution.history.iter().filter(|event| is_write(&event.f));
         self.writes = writes.filter(|event| event.kind == EventType::Ok).count() as u64;
         let outages = before_drill(execution).iter().filter_map(|fault| {
             let is_outage = outage(fault).is_some() || fault.kind == partition::KIND.name;

@@ -77,7 +77,9 @@ pub(super) fn of_data(workload: &Workload, world: WorldKind, data: Data) -> Opti
     let invariants =
         (workload.invariants.iter().any(|invariant| invariant.check.is_some()), "`invariants`");
     of_episodes(workload).or(match data {
-        Data::Tiny | Data::Empty => None,
+        Data::Tiny => None,
+        // Only a baseline with writes shows that such a system keeps or delivers anything.
+        Data::Empty => first(&[(workload.allowed_loss.is_some(), "`may_lose` or `at_most_once`")]),
         Data::Aged(_) => of_load(workload, Load::Idle).or(of_minutes(workload, world)),
         Data::Long => first(&[
             (workload.padded_write().is_none(), "the kind of operations"),
@@ -128,6 +130,11 @@ pub(super) fn describe(workload: &Workload, world: WorldKind) -> Vec<String> {
     let limits = [
         (has_timing.then_some("`every`, `lasts` or `when`"), "other timings of its fault"),
         (of_episodes(workload), "fault sequences"),
+        (
+            (workload.sizes().len() > 1).then_some("a list of `nodes`"),
+            "aiming at its further nodes",
+        ),
+        (of_data(workload, world, Data::Empty), "a restart before the first write"),
         (of_load(workload, Load::Light), "lighter loads"),
         (of_load(workload, Load::Saturated), "saturation"),
         (of_data(workload, world, Data::Writes(0)), "thousands of writes"),

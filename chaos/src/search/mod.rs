@@ -240,10 +240,8 @@ impl Search {
             }
         }
         let State { workload, ledger, value_size, .. } = &mut self.state;
-        if let Some(size) = progress.value_size {
-            *value_size = size;
-            ledger.excluded.extend(limits::of_values(size));
-        }
+        *value_size = value_size.or(progress.value_size);
+        ledger.excluded.extend(progress.value_size.and_then(limits::of_values));
         if workload.has_default_rate && self.folded == 0 {
             // At half its capacity, a system also catches up after an outage.
             workload.every = workload.every.max(progress.backlog_pace.unwrap_or_default() * 2);

@@ -115,7 +115,7 @@ impl Situation {
     /// The part of a [`RUN`] that it takes. In real time, waiting is what takes time.
     pub fn size(self, state: &State) -> u64 {
         match (state.faults[self.fault].is_long, state.world.is_deterministic()) {
-            _ if self.has_timetable(state) || self.data == Data::Empty => RUN,
+            _ if self.has_timetable(state) || !matches!(self.data, Data::Tiny | Data::Long) => RUN,
             (true, false) => RUN,
             (false, true) => 1,
             _ => 2,
@@ -143,7 +143,7 @@ impl Situation {
             Data::Empty => " before the first write".to_owned(),
             Data::Long => " with long values".to_owned(),
             Data::Aged(time) => format!(" after {time} without requests"),
-            Data::Writes(count) => format!(" after {count} writes"),
+            Data::Writes(count) => format!(" with {count} writes"),
         };
         format!("{}{}{moment}{load}{data}", if fault.is_long { "long " } else { "" }, fault.name)
     }

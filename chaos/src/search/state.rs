@@ -25,8 +25,8 @@ pub(super) struct State {
     pub faults: Vec<ListedFault>,
     /// The indexes of those that have caused a violation by themselves.
     pub blamed: BTreeSet<usize>,
-    /// The largest that the program accepts. 0 until that is measured.
-    pub value_size: u32,
+    /// The largest that the program accepts, once that is measured.
+    pub value_size: Option<u32>,
     /// With the highest count of each in one run.
     pub reached: BTreeMap<Key, u64>,
     dealt: u64,

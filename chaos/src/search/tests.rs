@@ -162,7 +162,7 @@ fn the_order_of_completion_and_the_point_of_resumption_change_no_plan() {
                 }
                 3 => {
                     (progress.spent.probes, progress.spent.probe_cost) =
-                        (vec![Probe::Throughput], 9000)
+                        (vec![Probe::Throughput], 9000);
                 }
                 4 => progress.backlog_pace = Some(Nanos::from_millis(90)),
                 _ => {}
@@ -215,14 +215,26 @@ fn single_conditions_precede_pairs_and_each_fault_meets_each_condition() {
             assert!(names.iter().any(has_both), "{fault}, {condition}");
         }
     }
-    for name in ["kill before the first write", "full disk", "kill after 12800 writes"] {
+    for name in ["kill before the first write", "full disk", "kill with 12800 writes"] {
         assert!(names.contains(&name), "{name}");
     }
-    assert!(!names.contains(&"kill after 51200 writes"));
+    assert!(!names.contains(&"kill with 51200 writes"));
     assert!(
         matches!(diagnostics[0], Diagnostic::SituationsTried { tried, total, .. } if tried == total)
     );
     assert_eq!(runs.iter().map(|run| run.plan.max_value_size).max(), Some(1_000_000));
+}
+
+#[test]
+fn short_values_fill_a_block_and_a_weak_promise_gets_no_restart_before_the_first_write() {
+    let edit =
+        &|_: &Plan, progress: &mut Progress| progress.value_size = progress.value_size.and(Some(0));
+    let mut campaign = Campaign { edit, ..Campaign::new("nodes: 1", Exact, AUTO) };
+    campaign.workload.allowed_loss = Some(crate::plan::AllowedLoss::Recent(Nanos::from_secs(1)));
+    campaign.search = Search::new(&campaign.workload, Exact, AUTO);
+    let (runs, _) = campaign.complete();
+    assert!(tried(&runs).contains(&"full disk with 800 writes"));
+    assert!(runs.iter().all(|run| !run.plan.baseline.starts_empty));
 }
 
 #[test]

@@ -8,6 +8,7 @@ use crate::platform;
 use crate::record::SavedFinding;
 use crate::report::folder::read_plan;
 use crate::report::start_of;
+use chaos::experiment::growth;
 use chaos::experiment::verification::Verification;
 use chaos::faults::{Fault, Source, kill};
 use chaos::finding::Id;
@@ -24,7 +25,7 @@ use std::path::Path;
 /// What `chaos replay --verify` finds in the campaign around a counterexample.
 #[derive(Default)]
 pub struct Surroundings {
-    /// The other plans that have shown the failure.
+    /// The other plans that have shown the failure, and its run with larger amounts.
     pub originals: Vec<Plan>,
     pub search: Option<NewRuns>,
     /// What passed before an interruption.
@@ -105,6 +106,7 @@ impl Surroundings {
         for original in &mut found.originals {
             use_programs(plan, original);
         }
+        found.originals.extend(found.originals.last().and_then(growth::larger));
         found.originals.retain(|other| {
             other.fingerprint() != plan.fingerprint() || other.machine != plan.machine
         });

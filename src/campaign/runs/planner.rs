@@ -1,7 +1,7 @@
 //! Hands out the plans of a campaign: saved failures, and what the [search](chaos::search) of each workload proposes.
 //!
 //! A run whose plan depends on results that are still missing waits, and other workloads go first. A resumed campaign
-//! repeats its proposals with the stored results, and so continues as it would have. The runs of an earlier release
+//! repeats its proposals with the stored results, and so continues as it would have. Later runs of an earlier release
 //! keep their places, and tell the search nothing.
 
 use crate::campaign::config::order::{Order, Turn};
@@ -23,7 +23,7 @@ pub struct Planner<'a> {
     turns: Box<dyn Iterator<Item = Turn> + Send>,
     /// By workload. The others have the plans of their seeds.
     searches: BTreeMap<usize, Search>,
-    /// The runs that are done, if a search has planned them.
+    /// The runs that are done, if they have any progress.
     recalled: BTreeMap<Turn, RunRecord>,
     waiting: VecDeque<Turn>,
     most_waiting: usize,
@@ -63,7 +63,9 @@ impl<'a> Planner<'a> {
                 self.finish(turn.workload);
             } else if !self.spec.order.done.contains(&turn) {
                 return Some((turn, self.propose(turn)));
-            } else if let Some(run) = self.recalled.remove(&turn) {
+            } else if let Some(run) = self.recalled.remove(&turn)
+                && is_known(&run)
+            {
                 let mut plan = self.propose(turn).unwrap_or_else(|| self.spec.plan(turn));
                 plan.baseline.observe = run.observed.unwrap_or_default();
                 self.observe(turn, result(&plan, &run));
@@ -203,10 +205,14 @@ impl<'a> Planner<'a> {
     }
 }
 
-/// What the search learns from a run, if it has planned it.
+/// Whether the search has planned a run. The first one, which measures the size of values, is alike in all releases.
+fn is_known(run: &RunRecord) -> bool {
+    run.progress.generator.is_some() || run.progress.value_size.is_some()
+}
+
+/// What the search learns from a run.
 pub fn result(plan: &Plan, run: &RunRecord) -> Option<RunResult> {
-    run.progress.generator.as_ref()?;
-    Some(RunResult {
+    is_known(run).then(|| RunResult {
         plan: Plan { clients: Vec::new(), ..plan.clone() },
         reached: run.feedback.clone(),
         progress: run.progress.clone(),

@@ -100,7 +100,7 @@ impl<'a> Bursts<'a> {
     pub(super) fn measure(&mut self, now: Nanos) -> Option<Next> {
         match self.burst.take() {
             Some(burst) if burst.errors.is_empty() => {
-                self.slowest = self.slowest.max(Some(now - burst.began))
+                self.slowest = self.slowest.max(Some(now - burst.began));
             }
             Some(_) => {
                 (self.width, self.is_limited, self.passes) = (self.width / 2, true, 0);

@@ -372,29 +372,12 @@ impl<'a> Driver<'a> {
             Event::Alarm(Alarm::Heal) => self.heal(),
             Event::LoadEnded => self.end_early(),
             Event::Alarm(Alarm::Burst) => self.continue_bursts(),
-            Event::Attempt { client, attempt }
-                if let Some(bursts) = &mut self.bursts
-                    && bursts.has(client) =>
-            {
-                self.commands.push_back(bursts.attempted(now, client, attempt));
-                self.continue_bursts();
-            }
+            Event::Attempt { client, attempt } => self.attempted(client, attempt),
             Event::Status { client, status }
                 if let Some(bursts) = &mut self.bursts
                     && bursts.has(client) =>
             {
                 bursts.set_status(client, status);
-            }
-            Event::Attempt { client, attempt } => {
-                let attempt = self.understand(client, attempt);
-                let is_response = matches!(attempt, Attempt::Answered(Reply::Fail(_)));
-                self.response.has_arrived |= self.is_trial(client)
-                    && matches!(
-                        attempt,
-                        Attempt::Answered(_) | Attempt::Refused(_) | Attempt::Unexplained(_)
-                    );
-                let todo = self.clients[client].session.attempted(now, attempt);
-                self.follow(client, todo, is_response);
             }
             Event::Status { client, status } if self.is_trial(client) => {
                 self.response.status = Some(status);
@@ -442,6 +425,24 @@ impl<'a> Driver<'a> {
                 self.excused.add(stall, self.plan.timeouts.operation / WAITS_PER_OPERATION, now);
             }
         }
+    }
+
+    fn attempted(&mut self, client: usize, attempt: Attempt) {
+        if let Some(bursts) = &mut self.bursts
+            && bursts.has(client)
+        {
+            self.commands.push_back(bursts.attempted(self.now, client, attempt));
+            return self.continue_bursts();
+        }
+        let attempt = self.understand(client, attempt);
+        let is_response = matches!(attempt, Attempt::Answered(Reply::Fail(_)));
+        self.response.has_arrived |= self.is_trial(client)
+            && matches!(
+                attempt,
+                Attempt::Answered(_) | Attempt::Refused(_) | Attempt::Unexplained(_)
+            );
+        let todo = self.clients[client].session.attempted(self.now, attempt);
+        self.follow(client, todo, is_response);
     }
 
     /// Whether [`Event::Observed`] with this observation is known to change nothing.

@@ -125,17 +125,15 @@ impl Children {
         let tenths =
             if source.has_default_length && !is_urgent { *rng.pick(&[1, 10, 30])? } else { 10 };
         let lasts = source.lasts * tenths * rng.within(50..=150) / 1000;
-        let (at, when, lasts) = match sighting.feature {
+        let (lead, when) = match sighting.feature {
             Feature::Point(point) => {
                 let point = IoPoint { occurrence: sighting.occurrence, ..point };
-                let when = Moment::Point { node: sighting.node, point };
-                let lead = DRIFT.min(sighting.at);
-                (sighting.at - lead, when, lead + lasts)
+                (DRIFT.min(sighting.at), Moment::Point { node: sighting.node, point })
             }
-            Feature::Assertion(_) => (sighting.at, Moment::Anytime, lasts),
+            Feature::Assertion(_) => (Nanos::ZERO, Moment::Anytime),
         };
         let (fault, draw) = (rng.pick(&faults)?.clone(), rng.next_u64());
-        let fault = PlannedFault { at, when, lasts, fault, draw };
+        let fault = PlannedFault { at: sighting.at - lead, when, lasts: lead + lasts, fault, draw };
         let mut plan = child(workload, &parent, fault, sighting.at);
         let wants_ending = is_urgent || rng.below(ENDINGS) == 0;
         if wants_ending && ending::suits(&plan) && workload.calm == Nanos::ZERO {

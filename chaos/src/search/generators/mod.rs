@@ -58,8 +58,9 @@ pub(super) struct Finished<'a> {
 /// Those that have anything to try in this workload.
 pub(super) fn open(state: &mut State) -> Vec<Share> {
     let has_scripts = points::applies(state) || state.faults.iter().any(|fault| fault.has_episodes);
+    let is_election = state.workload.target.is_election();
     let all = [
-        sequences::open(state, Family::Churn, 8),
+        sequences::open(state, Family::Churn, if is_election { 3 } else { 8 }),
         situations::open(state, 6),
         sequences::open(state, Family::Deck, 3),
         points::open(state, 3),

@@ -3,8 +3,9 @@
 //! The single conditions are the *sweep*: each fault at each victim under the usual conditions, and each other moment,
 //! load and kind of data with one fault.
 
+use super::amounts::FIRST_WRITES;
 use super::{Finished, PlanGenerator, Proposal};
-use crate::faults::Fault;
+use crate::faults::{Fault, disk::DiskTrouble};
 use crate::search::ledger::{EntryId, RUN, Status};
 use crate::search::listed::ListedFault;
 use crate::search::schedule::Share;
@@ -18,6 +19,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 pub const NAME: &str = "situations";
 pub const SWEEP: &str = "sweep";
+const BLOCK: u32 = 4096;
 
 #[derive(Default)]
 struct Situations {
@@ -58,7 +60,7 @@ fn initial(state: &State) -> Vec<Listed> {
         let Situation { fault, moment, load, data } = situation;
         // Each role has its own way to start and to connect.
         let role = (moment != Moment::Any).then_some(state.faults[fault].role);
-        let single = if data == Data::Long { Tier::Measured } else { Tier::Sweep };
+        let single = if data >= Data::Long { Tier::Measured } else { Tier::Sweep };
         let tier = if seen.insert((role, moment, load, data)) { single } else { Tier::Pair };
         all.push(Listed { situation, tier });
     }
@@ -97,7 +99,11 @@ fn variations(state: &State, index: usize) -> Vec<Situation> {
             all.push(Situation { load, ..usual });
         }
     }
-    for (data, applies) in [(Data::Empty, form.kills()), (Data::Long, state.value_size > 0)] {
+    // Short records may all fit into the last block of their file.
+    let may_fit = matches!(form, Fault::Disk(disk) if disk.trouble == DiskTrouble::Full)
+        && state.value_size.is_some_and(|size| size < BLOCK);
+    let (long, much) = (state.value_size > Some(0), Data::Writes(FIRST_WRITES));
+    for (data, applies) in [(Data::Empty, form.kills()), (Data::Long, long), (much, may_fit)] {
         if applies && is_brief && limits::of_data(workload, *world, data).is_none() {
             all.push(Situation { data, ..usual });
         }
@@ -160,10 +166,10 @@ impl PlanGenerator for Situations {
 
     fn observe(&mut self, state: &mut State, run: &Finished<'_>) {
         let progress = &run.result.progress;
-        if progress.value_size > Some(0) {
-            let mut long = initial(state);
-            long.retain(|listed| listed.situation.data == Data::Long);
-            self.add(state, &long);
+        if progress.value_size.is_some() {
+            let mut new = initial(state);
+            new.retain(|listed| listed.situation.data >= Data::Long);
+            self.add(state, &new);
         }
         let last = run.tries.iter().take(progress.episodes.len()).next_back();
         if let Some(Listed { situation, .. }) = last.and_then(|id| self.entries.get(id))

@@ -15,7 +15,7 @@ const LONGEST_LEASE: Nanos = Nanos::from_secs(330);
 /// Churn: each leader is absent until another node leads, however long its lease is, and then returns.
 pub(super) fn build(builder: &mut Builder<'_>, world: WorldKind, turn: u64) {
     let least = if world.is_deterministic() { LONGEST_LEASE } else { Nanos::ZERO };
-    let within = builder.reaction.max(least);
+    builder.reaction = builder.reaction.max(least);
     // A later failover may repair the damage of an earlier one, so some runs have only one.
     let rounds = 1 + turn % 3;
     for round in 0..rounds {
@@ -25,12 +25,7 @@ pub(super) fn build(builder: &mut Builder<'_>, world: WorldKind, turn: u64) {
         };
         builder.mark("failover", round, rounds);
         builder.hit(&outage, LEADER, all(), OLD);
-        builder.push(Act::Await {
-            condition: Condition::Leader,
-            of: except(&[OLD]),
-            within,
-            optional: false,
-        });
+        builder.require(Condition::Leader, except(&[OLD]));
         builder.end(OLD);
         let time = ladder(FAILOVER / 100, FAILOVER / 2, &mut builder.rng);
         builder.wait(time);

@@ -41,7 +41,7 @@ pub(in crate::search) fn plan(state: &State, episodes: &[Episode], seed: u64) ->
         workload.clients = workload.clients.max(clients);
     }
     // Runs with more operations have shorter values.
-    workload.max_value_size.get_or_insert(state.value_size.min(match (data, load) {
+    workload.max_value_size.get_or_insert(state.value_size.unwrap_or(0).min(match (data, load) {
         (Data::Long, Load::Saturated) => padding::MAX_SIZE / 32,
         (Data::Long, Load::Usual) if episodes.len() > 1 => padding::MAX_SIZE / 4,
         (Data::Long, _) => padding::MAX_SIZE,
@@ -121,11 +121,11 @@ impl Run<'_> {
     }
 
     fn outage(&mut self, episode: &Episode) {
-        let data = std::mem::take(&mut self.data);
-        // A follower misses the writes, so that it needs a snapshot.
-        let falls_behind = matches!((data, episode.victim), (Data::Writes(_), Victim::Follower))
-            && self.builder.faults.spare() > 0;
-        if !falls_behind {
+        let (data, is_disk) = (std::mem::take(&mut self.data), is_disk_error(&episode.fault));
+        // A follower misses the writes, so that it needs a snapshot. A full disk has to refuse some.
+        let may_lag = episode.victim == Victim::Follower && self.builder.faults.spare() > 0;
+        let writes_meanwhile = matches!(data, Data::Writes(_)) && (may_lag || is_disk);
+        if !writes_meanwhile {
             self.store(data, all());
         }
         let mut victim = reference(episode.victim);
@@ -148,8 +148,8 @@ impl Run<'_> {
             victim = NodeRef::Named(VICTIM.to_owned());
         }
         self.keep_up_load(episode);
-        if falls_behind {
-            self.store(data, except(&[VICTIM]));
+        if writes_meanwhile {
+            self.store(data, if may_lag { except(&[VICTIM]) } else { all() });
         }
         self.builder.end(VICTIM);
     }

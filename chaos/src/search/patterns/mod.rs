@@ -109,30 +109,6 @@ fn has_cold_keys(workload: &Workload) -> bool {
     (workload.cold_write().is_some() || workload.may_move_on()) && !workload.target.is_clientless()
 }
 
-/// Repeats a pattern, and ends with another.
-fn repeat<'a>(
-    mut builder: Builder<'a>,
-    own: &'static Pattern,
-    is_first: bool,
-    rng: &mut Rng,
-) -> Option<Builder<'a>> {
-    let mut patterns = vec![own; own.rounds as usize];
-    let is_failover = own.name == replicas::FAILOVER.name;
-    if is_failover {
-        // This one hands the lead back.
-        patterns.insert(2, &replicas::CATCH_UP);
-    }
-    patterns.push(rng.pick(&possible(&builder.faults))?);
-    if own.name == replicas::CATCH_UP.name || (is_failover && !is_first && rng.below(2) == 0) {
-        replicas::prepare_drill(&mut builder);
-    }
-    for (index, pattern) in (0..).zip(&patterns) {
-        builder.begin(pattern.name, index, patterns.len() as u64);
-        (pattern.build)(&mut builder);
-    }
-    Some(builder)
-}
-
 fn possible(faults: &Faults) -> Vec<&'static Pattern> {
     DECK.into_iter().filter(|pattern| (pattern.is_possible)(faults)).collect()
 }
@@ -197,6 +173,7 @@ impl Patterns<'_> {
         Some(builder.finish(seed))
     }
 
+    /// Repeats a pattern, and ends with another.
     fn deck(&self, workload: &Workload, turn: u64, seed: u64, rng: &mut Rng) -> Option<Plan> {
         let mut faults = sample(workload, self.world, Family::Deck, rng)?;
         let deck = possible(&faults);
@@ -209,7 +186,21 @@ impl Patterns<'_> {
                 faults.prefer_power_cut();
             }
         }
-        let builder = Builder::new(workload, self.world, faults, seed)?;
-        Some(repeat(builder, own, turn == 0, rng)?.finish(seed))
+        let mut builder = Builder::new(workload, self.world, faults, seed)?;
+        let mut patterns = vec![own; own.rounds as usize];
+        let is_failover = own.name == replicas::FAILOVER.name;
+        if is_failover {
+            // This one hands the lead back.
+            patterns.insert(2, &replicas::CATCH_UP);
+        }
+        patterns.push(rng.pick(&possible(&builder.faults))?);
+        if own.name == replicas::CATCH_UP.name || (is_failover && turn > 0 && rng.below(2) == 0) {
+            replicas::prepare_drill(&mut builder);
+        }
+        for (index, pattern) in (0..).zip(&patterns) {
+            builder.begin(pattern.name, index, patterns.len() as u64);
+            (pattern.build)(&mut builder);
+        }
+        Some(builder.finish(seed))
     }
 }
