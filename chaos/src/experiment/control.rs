@@ -77,7 +77,7 @@ pub(super) async fn concurrency(lab: &Lab, case: &Case) -> Option<Doubt> {
     }
     lab.execute(Purpose::Control, without_faults(case)).await.filter(has_lost)?;
     let reason = "concurrent reads that succeeded at first failed in the end, also in a control without faults. \
-                  If the server limits them by design, add its response to `refused` and `refusals`. Otherwise that is a bug";
+                  If the server limits them by design, add its response to `refused`, or over HTTP respond with 429. Otherwise that is a bug";
     Some(Doubt { reason: reason.to_owned(), diagnostic: None })
 }
 

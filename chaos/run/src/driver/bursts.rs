@@ -10,7 +10,7 @@ use super::survey::declared_refusal;
 use super::{Command, Pace};
 use chaos_client::{Attempt, Session, Sessions, Todo};
 use chaos_node::behaviour::{self, Api};
-use chaos_node::{Nanos, NodeId, Profile, Value};
+use chaos_node::{Nanos, NodeId, Profile, Reply, Value};
 use chaos_plan::facts::probe::{Probe, Sample, Samples};
 use chaos_plan::plan::{Plan, PlannedOperation, Timeouts};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -60,6 +60,8 @@ struct Burst {
     began: Nanos,
     /// The clients that are not done, with the HTTP status of their attempt.
     pending: BTreeMap<usize, Option<u16>>,
+    /// The clients whose response matched `refused`, which for a read looks like a redirect to no node.
+    declined: BTreeSet<usize>,
     errors: Vec<String>,
 }
 
@@ -171,7 +173,13 @@ impl<'a> Bursts<'a> {
         self.read.first = Some(node);
         let clients = self.first_client..self.first_client + usize::from(self.width);
         let pending = clients.clone().map(|client| (client, None)).collect();
-        self.burst = Some(Burst { node, began: now, pending, errors: Vec::new() });
+        self.burst = Some(Burst {
+            node,
+            began: now,
+            pending,
+            declined: BTreeSet::new(),
+            errors: Vec::new(),
+        });
         let begin = |client: usize| {
             let session = &mut self.sessions[client - self.first_client];
             session.set_timeouts(Timeouts { attempt: timeout, operation: timeout });
@@ -196,6 +204,11 @@ impl<'a> Bursts<'a> {
     }
 
     pub(super) fn attempted(&mut self, now: Nanos, client: usize, attempt: Attempt) -> Command {
+        if let (Some(burst), Attempt::Answered(Reply::Redirect(None))) = (&mut self.burst, &attempt)
+            && self.nodes.contains(&burst.node)
+        {
+            burst.declined.insert(client);
+        }
         let todo = self.sessions[client - self.first_client].attempted(now, attempt);
         self.follow(now, client, todo)
     }
@@ -212,6 +225,7 @@ impl<'a> Bursts<'a> {
         let status = burst.pending.remove(&client).flatten();
         // Such a refusal limits the width before the faults, and is no loss after them.
         let is_deliberate = status.is_some_and(|status| DELIBERATE_STATUSES.contains(&status))
+            || (status.is_none() && burst.declined.contains(&client))
             || declared_refusal(self.plan, &done, status).is_some();
         if !(is_deliberate && self.repeated.is_some()) {
             burst.errors.extend(done.setback.or(done.error));

@@ -187,3 +187,10 @@ fn a_rate_limiter_gets_the_time_to_refill() {
     };
     assert_eq!(admitting(&concurrent(), admits), "Valid");
 }
+
+#[test]
+fn a_read_that_matches_refused_is_no_loss_of_concurrency() {
+    let server =
+        |call| if pool(8, 1)(call) { Reply::Ok(Value::Nil) } else { Reply::Redirect(None) };
+    assert_eq!(verdict(&concurrent(), KEY_VALUE, server), "Valid");
+}
