@@ -8,8 +8,8 @@ use crate::check::PropertyExt;
 use crate::check::control::{self, Cause, Diagnosis};
 use crate::check::{Property, Violation, foremost};
 use crate::diagnostic::Diagnostic;
-use crate::facts::notes::{Comparison, Note};
-use crate::facts::probe::Probe;
+use crate::facts::notes::Note;
+use crate::facts::probe::{Probe, Samples, Stage};
 use crate::finding::{Case, Signature};
 use crate::plan::Plan;
 use crate::plan::server::ClientRules;
@@ -68,9 +68,10 @@ pub(super) async fn hang(lab: &Lab, case: &Case) -> Option<Doubt> {
 /// slower, so that they meet a limit that was always there.
 pub(super) async fn concurrency(lab: &Lab, case: &Case) -> Option<Doubt> {
     let has_lost = |case: &Case| {
-        Note::all(&case.execution).any(|(_, note)| {
-            matches!(note, Note::Comparison(Comparison { loss: Some(loss), .. }) if matches!(loss.probe, Probe::Concurrent(_)))
-        })
+        let Some((_, samples)) = Samples::of(&case.execution, Stage::Operations) else {
+            return false;
+        };
+        samples.lost().first().is_some_and(|loss| matches!(loss.probe, Probe::Concurrent(_)))
     };
     if !(case.violates(Property::RECOVERY) && has_lost(case)) {
         return None;

@@ -301,11 +301,13 @@ fn a_refusal_is_blamed_on_the_faults_only_if_its_control_passes() {
 
 #[test]
 fn lost_concurrency_is_blamed_only_if_its_control_keeps_it() {
-    use crate::facts::notes::{Comparison, Loss, Note};
     fn narrow_if(condition: bool, mut execution: Recorded) -> Recorded {
-        let loss = Loss { probe: Probe::Concurrent(8), node: NodeId(1), reason: "busy".to_owned() };
-        let comparison = Comparison { operations: 2, loss: condition.then_some(loss) };
-        execution.record(execution.phases.end, NodeId(1), Note::Comparison(comparison));
+        let result = if condition { Err("busy".to_owned()) } else { Ok(()) };
+        let [before, after] = [Ok(()), result]
+            .map(|result| vec![Sample::new(Probe::Concurrent(8), NodeId(1), result)]);
+        let (time, stage, unfinished) = (execution.phases.end, Stage::Operations, [].into());
+        let samples = Samples { stage, began: time, settled: time, before, after, unfinished };
+        execution.record(time, NodeId(1), samples);
         execution
     }
     let programs: [Program; 2] =
