@@ -98,6 +98,19 @@ int chaos_synchronizes(unsigned long ip)
 	return (code & 0xfe) == 0x86 && (code & 0xc000) != 0xc000;
 }
 
+/* A single-stepped `pushf` saves our trap flag, which is bit 8. A later `popf` would then kill the program with SIGTRAP. */
+void chaos_after_push(unsigned long ip, unsigned long sp)
+{
+	struct page *page = page_at(current->mm, sp + 1);
+	u64 code = code_at(ip);
+
+	/* Prefixes for the operand size. */
+	while ((u8)code == 0x66 || (code & 0xf0) == 0x40)
+		code >>= 8;
+	if (page && (u8)code == 0x9c)
+		*(u8 *)(page_address(page) + offset_in_page(sp + 1)) &= ~1;
+}
+
 /*
  * The virtual time for a thread that has computed for so many nanoseconds, or 0 if it is not reported. At the last chance,
  * the run is then given up.

@@ -152,7 +152,9 @@ fn a_spinning_run_is_stopped_with_its_place() {
 
 #[test(slow, needs(Kernel, Program("cc")))]
 fn a_program_gets_its_own_signals_and_cpu_time() {
-    compiled().uncached(TEST, &["--", "./probe", "cpu", "breakpoint", "smashed", "tick"]).code(0);
+    compiled()
+        .uncached(TEST, &["--", "./probe", "cpu", "breakpoint", "smashed", "tick", "flags"])
+        .code(0);
 }
 
 #[test(slow, needs(Kernel, Program("cc"), Program("redis-server")))]

@@ -151,13 +151,19 @@ static void cpu(void) {
     while (!signals) micros(CLOCK_MONOTONIC);
 }
 
+/* It computes for long enough to be single-stepped. The JVM saves the flags like this. */
+static void flags(void) {
+    for (long i = 0; i < 30000000; i++)
+        __asm__ volatile("sub $128, %%rsp; pushf; .rept 50; nop; .endr; popf; add $128, %%rsp" ::: "memory", "cc");
+}
+
 #define CHECK(name) if (!strcmp(*words, #name)) { signals = 0; name(); continue; }
 
 int main(int count, char **words) {
     while (*++words) {
         CHECK(scattered) CHECK(sparse) CHECK(exhaust) CHECK(files) CHECK(spin)
         CHECK(breakpoint) CHECK(smashed) CHECK(tick) CHECK(cpu) CHECK(measured)
-        CHECK(stray_access) CHECK(stray_stack) CHECK(stray_jump)
+        CHECK(stray_access) CHECK(stray_stack) CHECK(stray_jump) CHECK(flags)
         abort();
     }
 }
