@@ -199,10 +199,12 @@ fn a_sole_leader_that_exits_below_a_supervisor_is_reported() {
 #[test(slow, needs(Kernel, Python, Program("redis-server")))]
 fn the_lock_of_the_guide_has_two_holders_unless_redis_keeps_it() {
     let home = Home::like("examples/lock");
-    let campaign =
-        || home.uncached("run redis.yaml --exact --fail-fast -n 2 --seed 1 -j 1 --no-shrink", &[]);
-    says(&campaign().code(1), "mutual-exclusion/two-holders@restart");
+    let campaign = |runs| {
+        home.uncached("run redis.yaml --exact --fail-fast --seed 1 -j 1 --no-shrink -n", &[runs])
+    };
+    // Only some kills meet a holder, and which ones do depends on the machine.
+    says(&campaign("auto").code(1), "mutual-exclusion/two-holders@restart");
     let workload = include_str!("../../examples/lock/redis.yaml");
     home.write("redis.yaml", &workload.replace("appendonly no", "appendonly yes"));
-    campaign().code(0);
+    campaign("3").code(0);
 }
