@@ -19,5 +19,6 @@ mod operations;
 mod oracle;
 mod promises;
 mod recorded;
+mod rollback;
 mod transactions;
 mod unknown_outcomes;

@@ -190,6 +190,9 @@ fn of_totals(workload: &WorkloadStart, part: &Part, runs: &Runs) -> Vec<Diagnost
     if part.excused_losses > 0 {
         all.push(Diagnostic::LossesExcused { messages: part.excused_losses });
     }
+    if let Some(excused) = part.weaker_promise {
+        all.extend(excused.diagnostics(part.tally.status() == Status::Invalid));
+    }
     all.extend(unexplained(part));
     if workload.clientless
         && part.tally.valid > 0

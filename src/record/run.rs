@@ -2,6 +2,7 @@
 
 use super::cases::AssertionResult;
 use chaos::check::PropertyExt;
+use chaos::check::allowed_loss::Excused;
 use chaos::check::control::Diagnosis;
 use chaos::check::{
     Costs, Outcome, Property, Reactions, Recovery, Status, Verdict, Violation, ViolationKind,
@@ -114,6 +115,8 @@ pub struct RunRecord {
     /// The lost messages that an indeterminate request explains, if there are any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub excused_losses: Option<u64>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub weaker_promise: Option<Excused>,
     /// Simulated runs do not count them.
     #[serde(default, skip_serializing_if = "Reactions::is_empty")]
     pub reactions: Reactions,

@@ -53,3 +53,13 @@ pub(super) fn checks(end: &CampaignEnd) -> BTreeMap<Property, Checked> {
     }
     all
 }
+
+/// What the property demands in this campaign.
+pub(super) fn meaning(end: &CampaignEnd, property: Property) -> String {
+    let parts = end.start.workloads.iter().filter_map(|workload| end.runs.part(&workload.name));
+    let promises = parts.filter_map(|part| Some(part.weaker_promise?.promise));
+    match promises.filter(|promise| promise.weakens(property)).max() {
+        Some(weakest) => weakest.promise(),
+        None => words::vocabulary(end).apply(property.about()),
+    }
+}

@@ -186,6 +186,7 @@ fn record(seed: u64, outcomes: Vec<Outcome>) -> RunRecord {
         assertions: Vec::new(),
         costs: None,
         excused_losses: None,
+        weaker_promise: None,
         reactions: chaos::check::Reactions::default(),
         missed_reaction: None,
         recoveries: Vec::new(),

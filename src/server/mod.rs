@@ -354,7 +354,7 @@ impl System for Server {
             ClientRules::Maelstrom => maelstrom::connect(self.api, to),
             ClientRules::Http(_) => {
                 let cluster = Vec::from_iter(to.nodes().map(|node| to.of(node)));
-                rules::connect(self.setup(to), self.api, to, &cluster, None)
+                rules::connect(self.setup(to), self.api, to, &cluster, None, None)
             }
             ClientRules::None | ClientRules::Program(_) => {
                 Box::pin(async { Err(io::Error::other("it has no client of its own")) })
@@ -369,9 +369,15 @@ impl System for Server {
         runner: Runner,
     ) -> Promise<'a, io::Result<Box<dyn Client>>> {
         let Some(rules) = self.plan.http() else { return self.connect(to) };
+        let has_commands = self.plan.setup.iter().any(|step| step.detailed().run.is_some());
+        let shell = has_commands.then(|| {
+            let first = self.launch(&cluster[0]).processes.into_iter().next();
+            let env = first.map(|process| process.env).unwrap_or_default();
+            rules::setup::Shell { runner: runner.clone(), env }
+        });
         let commands = (!rules.command.is_empty())
             .then(|| rules::Commands::new(&self.plan, to, cluster, runner));
-        rules::connect(self.setup(to), self.api, to, cluster, commands)
+        rules::connect(self.setup(to), self.api, to, cluster, commands, shell)
     }
 
     /// Few servers have all operations of an API. These are the ones with a rule, or else one that

@@ -3,6 +3,7 @@
 //! Where a campaign gives advice, the test follows it.
 
 mod evidence;
+mod limits;
 mod proxy;
 
 use crate::cli_support::{Ended, Home};
@@ -24,6 +25,7 @@ fn run(workload: &str, flags: &str) -> Ended {
     home.write("store.py", include_str!("defects/store.py"));
     home.write("leader.py", include_str!("defects/leader.py"));
     home.write("habits.py", include_str!("defects/habits.py"));
+    home.write("limits.py", include_str!("defects/limits.py"));
     home.write("serial.py", include_str!("defects/serial.py"));
     home.write("front.py", include_str!("defects/front.py"));
     home.write("mirror.py", include_str!("defects/mirror.py"));

@@ -42,6 +42,8 @@ pub enum Attempt {
     },
     /// The node did nothing, for this reason.
     Refused(String),
+    /// Likewise, but another node may serve the request.
+    Declined(String),
     /// A response came, but the client cannot derive an outcome from it.
     Unexplained(String),
     /// The time is over.
@@ -205,6 +207,7 @@ impl Session {
             Attempt::Broken { sent, why: None } => self.broken(now, sent),
             Attempt::Broken { sent, why: Some(why) } => self.failed(now, sent, Setback::Said(why)),
             Attempt::Refused(why) => self.refused(why),
+            Attempt::Declined(why) => self.elsewhere(now, Setback::Said(why)),
             Attempt::Unexplained(why) => self.failed(now, true, Setback::Unexplained(why)),
             Attempt::Elapsed => self.elapsed(now),
             Attempt::Unsent => self.unsent(now),
@@ -293,6 +296,9 @@ impl Session {
                 self.current().setback = Setback::Redirect(self.node, node);
                 self.node = node;
                 self.soon(now)
+            }
+            Reply::Redirect(_) if self.nodes == 1 => {
+                self.elsewhere(now, Setback::Said(format!("{} declined the request", self.node)))
             }
             Reply::Redirect(_) => self.elsewhere(now, Setback::NoLeader(self.node)),
         }

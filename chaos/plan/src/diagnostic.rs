@@ -3,6 +3,7 @@
 //! A [`Diagnostic`] holds facts. Its [`Code`] is stable, and gives its severity and its fix. Runs store diagnostics, and
 //! workloads name their codes, so neither a code nor a field may be renamed. Messages may change freely.
 
+use crate::plan::AllowedLoss;
 use crate::property::Property;
 use crate::quantities::{count, span};
 use crate::world_kind::WorldKind;
@@ -86,6 +87,23 @@ pub struct Code {
     /// Its entry in the manual.
     pub meaning: &'static str,
     pub fix: &'static str,
+}
+
+/// The key that avoids or declares a refusal with this HTTP status.
+fn key_for_refusal(status: Option<u16>) -> String {
+    const QUOTA: &str = "For a quota, raise it, or set a `rate` that stays below it";
+    const LOGIN: &str = "For an expired session, add `login: true` to the steps of `setup` that log in, or let it last an hour";
+    match status {
+        Some(300..400 | 401) => LOGIN.to_owned(),
+        Some(429 | 500..) => QUOTA.to_owned(),
+        Some(403) => format!("{LOGIN}. {QUOTA}"),
+        Some(status @ 400..) => format!(
+            "If that is right, as for a full cart, add `refused: [{status}]` to the client. {QUOTA}"
+        ),
+        _ => format!(
+            "If that is right, as for a full cart, list its reason in `refusals`. {QUOTA}. {LOGIN}"
+        ),
+    }
 }
 
 /// Declares [`Diagnostic`] and [`CODES`], so that all parts of a diagnostic stand in one place.
@@ -214,8 +232,8 @@ diagnostics! {
 
     /// An operation was refused after the faults, and also in a control: the same run without faults.
     Unknown "refused-without-faults" RefusedWithoutFaults { operation: String, status: Option<u16> }
-    => ("`{operation}` is refused at the end of a run without faults too{}", status.map(|it| format!(", and the client lacks `refused: [{it}]`")).unwrap_or_default()),
-    fix: "If that is right, as for a full cart, list its status in `refused` or its reason in `refusals`";
+    => ("`{operation}` is refused at the end of a run without faults too. {}", key_for_refusal(*status)),
+    fix: "If the server should not refuse it, that is a bug";
 
     /// In every valid run, a replica served no operation, named no leader, and exchanged no packet with another node.
     Unknown "never-joined" NeverJoined { nodes: Vec<String> }
@@ -326,6 +344,21 @@ diagnostics! {
     Warning "losses-excused" LossesExcused { messages: u64 }
     => ("excused {} that a `dequeue` without a response may have taken", count(*messages, "lost message")),
     fix: "A queue with `ack` needs no such excuse (`chaos help clients`)";
+
+    /// Each write was within `may_lose` of a crash, so a store that saves nothing could have passed.
+    Warning "durability-untested" DurabilityUntested { window: Nanos }
+    => ("each write was followed by a crash within {window}, so `may_lose` excused all of them"),
+    fix: "Lower `may_lose`, or wait for longer than that before a crash";
+
+    /// Under `at_most_once`, messages were lost while no fault was active, although earlier and later ones arrived.
+    Warning "lost-without-faults" LostWithoutFaults { messages: u64 }
+    => ("lost {} while no fault was active, although earlier and later ones arrived", count(*messages, "message")),
+    fix: "`at_most_once` allows that. If only a fault should lose messages, look for a consumer or a connection that stays broken";
+
+    /// The workload has `may_lose` or `at_most_once`, which excuses some losses.
+    Note "weaker-promise" WeakerPromise { promise: AllowedLoss, excused: u64, acknowledged: u64 }
+    => ("checked: {}. {excused} of {acknowledged} {}", promise.promise(), promise.unit()),
+    fix: "Without that key, nothing may be lost";
 
     /// The workload has operations of its own, but no program that checks their results.
     Warning "operations-unchecked" OperationsUnchecked { names: Vec<String> }

@@ -2,7 +2,7 @@
 
 use super::lab::Lab;
 use super::{acceptance, control, expiry, jobs};
-use crate::check::{Property, Verdict};
+use crate::check::Verdict;
 use crate::diagnostic::Diagnostic;
 use crate::finding::Case;
 
@@ -25,7 +25,7 @@ pub(super) async fn settle(lab: &Lab, case: Case) -> (Case, Vec<Diagnostic>) {
         control::concurrency(lab, &case).await,
     ];
     for doubt in doubts.into_iter().flatten() {
-        case = case.doubting(&[Property::RECOVERY], &doubt.reason, &lab.context.accepted);
+        case = case.doubting(&doubt.properties, &doubt.reason, &lab.context.accepted);
         diagnostics.extend(doubt.diagnostic);
     }
     diagnostics.extend(acceptance::accept(lab, &mut case).await);

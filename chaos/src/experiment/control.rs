@@ -6,38 +6,61 @@ use super::lab::{Lab, Purpose};
 use super::vary::on_behalf_of;
 use crate::check::PropertyExt;
 use crate::check::control::{self, Cause, Diagnosis};
-use crate::check::{Property, Violation, foremost};
+use crate::check::{Outcome, Property, Violation, foremost, is_final};
 use crate::diagnostic::Diagnostic;
-use crate::facts::notes::Note;
+use crate::facts::notes::{Note, Refusal};
 use crate::facts::probe::{Probe, Samples, Stage};
 use crate::finding::{Case, Signature};
-use crate::plan::Plan;
 use crate::plan::server::ClientRules;
+use crate::plan::{Plan, PlannedOperation};
+use chaos_checker::EventType;
 use chaos_node::Nanos;
+use chaos_property::Execution;
+use std::collections::BTreeSet;
 
-/// Why the `recovery` of a run is unknown.
+/// Why some properties of a run are unknown.
 pub(super) struct Doubt {
+    pub(super) properties: Vec<Property>,
     pub(super) reason: String,
     pub(super) diagnostic: Option<Diagnostic>,
 }
 
-/// An operation that is refused at the end violates `recovery` only if it is not refused without faults, as a full cart is.
+/// The violated properties that need a cluster which serves. Wrong data and crashes are not among them.
+pub(super) fn awaited(case: &Case) -> Vec<Property> {
+    let violations = case.outcomes.iter().filter_map(Outcome::violation);
+    let needs_service = |violation: &&Violation| {
+        let property = violation.property;
+        !is_final(violation)
+            && (property == Property::RECOVERY || Property::OF_DRAIN.contains(&property))
+    };
+    violations.filter(needs_service).map(|violation| violation.property).collect()
+}
+
+/// A refusal at the end is blamed only if the server serves the same load without faults. It may have a quota, a session
+/// that expires, or a cart that fills up.
 pub(super) async fn refusal(lab: &Lab, case: &Case) -> Option<Doubt> {
-    let Case { plan, execution, .. } = case;
-    if plan.target.server.is_none() || lab.context.expected == Some(Property::RECOVERY) {
+    let (Case { plan, execution, .. }, violated) = (case, awaited(case));
+    let is_expected = lab.context.expected.is_some_and(|expected| violated.contains(&expected));
+    if plan.target.server.is_none() || violated.is_empty() || is_expected {
         return None;
     }
-    let refusal = control::refusal(execution)?;
-    if !case.decides(&Signature::any(Property::RECOVERY)) {
-        return None;
+    let Refusal { operation, status, reason } = control::refusal(execution)?;
+    let mut calm = with_margin(without_faults(case), execution);
+    calm.checks.extend(BTreeSet::from_iter(violated.iter().copied().chain([Property::RECOVERY])));
+    // A limit that lifts in time does not explain a refusal that stays.
+    if lab.context.world.is_deterministic() {
+        calm.baseline.overtime = plan.baseline.overtime;
     }
-    let mut calm = without_faults(case);
-    calm.checks.push(Property::RECOVERY);
+    let is_alike = |calm: &Case| {
+        !awaited(calm).is_empty()
+            && control::refusal(&calm.execution).is_some_and(|other| other.status == status)
+    };
     let trouble = match lab.execute(Purpose::Control, calm).await {
-        Some(calm) if control::refusal(&calm.execution).as_ref() == Some(&refusal) => {
+        Some(calm) if is_alike(&calm) => {
             let reason =
-                "an operation was refused after the faults, but also in a control without them";
-            return Some(Doubt { reason: reason.to_owned(), diagnostic: Some(refusal) });
+                format!("`{operation}` is refused in a control without faults too: {reason}");
+            let diagnostic = Some(Diagnostic::RefusedWithoutFaults { operation, status });
+            return Some(Doubt { properties: violated, reason, diagnostic });
         }
         Some(calm) => calm.execution.trouble.clone()?,
         None => "it was not executed".to_owned(),
@@ -45,7 +68,22 @@ pub(super) async fn refusal(lab: &Lab, case: &Case) -> Option<Doubt> {
     let reason = format!(
         "an operation was refused after the faults, and its control is inconclusive: {trouble}"
     );
-    Some(Doubt { reason, diagnostic: None })
+    Some(Doubt { properties: violated, reason, diagnostic: None })
+}
+
+/// A run also retries, checks its health and waits for restarts. So its control reads more, and lasts half as long again.
+fn with_margin(mut calm: Plan, execution: &Execution) -> Plan {
+    let healed = execution.phases.healed.unwrap_or_default();
+    let events = execution.history.iter().take_while(|event| event.time.0 <= healed.0);
+    let calls = events.filter(|event| event.kind == EventType::Invoke).count();
+    let reads = (calls + calls / 2).saturating_sub(calm.operations().count());
+    if let Some(read) = calm.final_reads.first().map(|key| calm.read_of(key))
+        && let Some(client) = calm.clients.first_mut()
+    {
+        let read = PlannedOperation { at: calm.duration, ..read };
+        client.operations.extend(std::iter::repeat_n(read, reads));
+    }
+    Plan { duration: calm.duration * 3 / 2, ..calm }
 }
 
 /// A client program that hangs at the end violates `recovery` only if it does not hang without faults.
@@ -61,7 +99,11 @@ pub(super) async fn hang(lab: &Lab, case: &Case) -> Option<Doubt> {
     calm.recovery = calm.recovery.max(Nanos::from_secs(15));
     let calm = lab.execute(Purpose::Control, calm).await.filter(has_hung)?;
     let reason = format!("also in a control without faults, {}", calm.execution.trouble.as_ref()?);
-    Some(Doubt { reason, diagnostic: Some(Diagnostic::ClientUnresponsive) })
+    Some(Doubt {
+        properties: vec![Property::RECOVERY],
+        reason,
+        diagnostic: Some(Diagnostic::ClientUnresponsive),
+    })
 }
 
 /// Concurrent reads that fail at the end violate `recovery` only if they succeed without faults. More data may have made them
@@ -79,7 +121,11 @@ pub(super) async fn concurrency(lab: &Lab, case: &Case) -> Option<Doubt> {
     lab.execute(Purpose::Control, without_faults(case)).await.filter(has_lost)?;
     let reason = "concurrent reads that succeeded at first failed in the end, also in a control without faults. \
                   If the server limits them by design, add its response to `refused`, or over HTTP respond with 429. Otherwise that is a bug";
-    Some(Doubt { reason: reason.to_owned(), diagnostic: None })
+    Some(Doubt {
+        properties: vec![Property::RECOVERY],
+        reason: reason.to_owned(),
+        diagnostic: None,
+    })
 }
 
 /// The operations of a run without its faults. It has no overtime, so it checks only what has no time limit.

@@ -5,7 +5,8 @@ use crate::plan::script::Act;
 use chaos_node::{Nanos, Value};
 use std::ops::Range;
 
-const FACTOR: u64 = 4;
+/// From one amount to the next, also in the search.
+pub(crate) const FACTOR: u64 = 4;
 /// Smaller amounts occur in ordinary runs, and larger ones take too long to grow.
 const WRITES: Range<usize> = 500..20_000;
 const WAITS: Range<Nanos> = Nanos::from_secs(30)..Nanos::from_secs(900);

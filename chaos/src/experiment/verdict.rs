@@ -53,7 +53,8 @@ pub async fn examine(lab: Lab, run: Case, claim: Option<Claim>) -> Examined {
             // These were settled with the run itself.
             Purpose::Run | Purpose::AfterJobs | Purpose::Expiry => continue,
             Purpose::Control => {
-                trial.doubting(&[Property::RECOVERY], "a control has no faults", accepted)
+                let awaited = super::control::awaited(&trial);
+                trial.doubting(&awaited, "a control has no faults", accepted)
             }
             _ => trial,
         };

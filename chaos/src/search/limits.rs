@@ -1,6 +1,6 @@
 //! What a workload or a mode rules out, and why. A requirement rules out only the entries that have it.
 
-use super::listed;
+use super::listed::ListedFault;
 use super::situation::{Data, Load};
 use crate::client::padding;
 use crate::faults::{self, upgrade};
@@ -111,8 +111,11 @@ pub(super) fn of_values(size: u32) -> Option<String> {
 }
 
 /// A sentence for each cause.
-pub(super) fn describe(workload: &Workload, world: WorldKind) -> Vec<String> {
-    let listed = listed::all(workload, world);
+pub(super) fn describe(
+    workload: &Workload,
+    world: WorldKind,
+    listed: &[ListedFault],
+) -> Vec<String> {
     if let Some(cause) = first(&[
         (!workload.is_external, "a protocol that chaos hosts"),
         (!workload.script.is_empty(), "`steps`"),

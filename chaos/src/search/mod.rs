@@ -180,7 +180,9 @@ impl Search {
             self.running.insert(index, Running { charge, tries, data, skipped_probes });
         }
         let lineage = Some(Lineage { id: seed, strategy: strategy.to_owned(), parent });
-        if index == 0 { None } else { Some(Plan { lineage, ..plan? }) }
+        let mut plan = Plan { lineage, ..plan? };
+        plan.skip_long_window();
+        (index > 0).then_some(plan)
     }
 
     /// What a run is to try, and the probes that it leaves out. None unless the search waits for its result.

@@ -34,9 +34,9 @@ pub(super) struct State {
 
 impl State {
     pub fn new(workload: &Workload, world: WorldKind, scope: Scope) -> State {
-        let mut ledger = Ledger::default();
-        ledger.excluded = limits::describe(workload, world);
         let (faults, workload) = (listed::all(workload, world), workload.clone());
+        let mut ledger = Ledger::default();
+        ledger.excluded = limits::describe(&workload, world, &faults);
         let (blamed, value_size, reached, dealt) = Default::default();
         State { workload, world, scope, ledger, faults, blamed, value_size, reached, dealt }
     }

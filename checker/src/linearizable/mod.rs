@@ -32,6 +32,8 @@ mod duplicates;
 mod kind;
 mod online;
 mod remark;
+#[doc(hidden)]
+pub mod rollback;
 mod schedule;
 mod search;
 mod shortcuts;

@@ -7,6 +7,7 @@ use crate::campaign::config::replay_command::ReplayCommand;
 use crate::campaign::config::spec::Spec;
 use crate::record::{Coverage, FaultCounts, OperationCounts, RunRecord, Status, cases};
 use crate::report;
+use chaos::check::allowed_loss::Excused;
 use chaos::check::{
     Costs, Outcome, Reactions, Violation, diagnostics, excused_losses, foremost, missed_reaction,
     noticed, recoveries,
@@ -124,6 +125,7 @@ impl Store<'_> {
                 None
             },
             excused_losses: Some(excused_losses(plan, execution)).filter(|count| *count > 0),
+            weaker_promise: Excused::of(plan, execution),
             cluster_time: execution.phases.end,
             work: execution.facts.work,
             trace_hash: execution.trace_hash,

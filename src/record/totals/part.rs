@@ -5,6 +5,7 @@ use super::tally::Tally;
 use super::times::Times;
 use crate::record::run::{Injections, OperationCounts, RunRecord, Services};
 use chaos::check::PropertyExt;
+use chaos::check::allowed_loss::Excused;
 use chaos::check::{Property, Reactions, Status, Verdict, Violation, ViolationKind, foremost};
 use chaos::client::Completion;
 use chaos::diagnostic::Diagnostic;
@@ -42,6 +43,7 @@ pub struct Part {
     pub stopped_early: u64,
     pub accepted: BTreeMap<Id, Covered>,
     pub excused_losses: u64,
+    pub weaker_promise: Option<Excused>,
     /// How many operations ended with a response that no rule explains, by that response.
     pub unexplained: BTreeMap<String, u64>,
     pub reactions: Reactions,
@@ -257,6 +259,8 @@ impl Part {
     fn add_doubts(&mut self, place: Place, shared: &Shared<'_>) {
         let run = shared.run;
         self.excused_losses += run.excused_losses.unwrap_or(0);
+        self.weaker_promise =
+            self.weaker_promise.into_iter().chain(run.weaker_promise).reduce(Excused::plus);
         for (reason, count) in &run.indeterminate {
             if let Some((Completion::UNEXPLAINED, response)) = reason.split_once(": ") {
                 let fits =

@@ -2,9 +2,8 @@
 
 use super::with_code;
 use crate::record::{CampaignEnd, Service, Status, VictimRoles};
-use crate::report::checks::{Checked, checks};
+use crate::report::checks::{Checked, checks, meaning};
 use crate::report::{cases, words};
-use chaos::check::PropertyExt;
 use chaos::facts::notes::ServiceKind;
 use chaos::faults::Kind;
 use chaos::text;
@@ -29,7 +28,7 @@ pub(super) fn properties(end: &CampaignEnd) -> Markup {
                                     td.name { (property) }
                                     td { span class={ "badge " (words::status(checked.status())) } { (result(checked)) } }
                                     td.name { (checked.amount(property)) }
-                                    td.what { (with_code(&words::vocabulary(end).apply(property.about()))) }
+                                    td.what { (with_code(&meaning(end, property))) }
                                 }
                             }
                             @if lacks_data {

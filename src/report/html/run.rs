@@ -7,6 +7,7 @@ use super::{Stage, machine, page, steps, with_code};
 use crate::record::Status;
 use crate::report::words;
 use chaos::check::PropertyExt;
+use chaos::check::allowed_loss::Excused;
 use chaos::check::{Fact, Outcome, Verdict, Violation};
 use chaos::finding::failures;
 use chaos::plan::{Names, Property};
@@ -168,9 +169,14 @@ fn header(run: &Run<'_>, violation: Option<&Violation>) -> Markup {
             } @else {
                 h1 { (with_code(&headline)) }
             }
+            @if let Some(excused) = Excused::of(run.plan, run.execution) {
+                p.demands { "This run " (with_code(&excused.note().to_string())) "." }
+            }
             @if let Some(violation) = violation {
                 (machine::cause(&story::machine::explanation(run.plan, run.execution)))
-                p.demands { (with_code(&run.vocabulary().apply(violation.property.demands()))) }
+                @if !run.plan.allowed_loss.is_some_and(|loss| loss.weakens(violation.property)) {
+                    p.demands { (with_code(&run.vocabulary().apply(violation.property.demands()))) }
+                }
                 @if let Some(onset) = violation.onset() {
                     @let circumstances = circumstances(run, onset);
                     @if !circumstances.is_empty() { p { "At " (words::at(onset)) ": " (circumstances.join("; ")) "." } }

@@ -2,9 +2,9 @@
 
 use super::summary::{SHOWN, WIDTH, labelled};
 use crate::record::{CampaignEnd, Status};
-use crate::report::checks::{Checked, checks};
+use crate::report::checks::{Checked, checks, meaning};
 use crate::report::words;
-use chaos::check::{Property, PropertyExt};
+use chaos::check::Property;
 use chaos::faults::{kill, links, partition, pause, power_cut, slow_link};
 use chaos::text::{self, Paint};
 use std::fmt::Write;
@@ -40,7 +40,7 @@ pub(super) fn properties(out: &mut String, end: &CampaignEnd, verbose: bool, pai
         if checked.unknown > 0 {
             evidence += &format!(", unknown in {}", words::count(checked.unknown, "run"));
         }
-        let explained = format!("{evidence}: {}", words::vocabulary(end).apply(property.about()));
+        let explained = format!("{evidence}: {}", meaning(end, *property));
         row(
             property.name(),
             if explained.chars().count() <= room { &explained } else { &evidence },

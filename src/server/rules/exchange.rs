@@ -111,7 +111,7 @@ impl RuleClient {
             self.status = Some(response.answer.status);
             self.session.keep_cookies(&response);
             if needs_login(&url.target, &response.answer) {
-                self.setup.log_in_again(&self.hosts);
+                self.setup.log_in_again(&self.hosts, self.shell.as_ref());
             }
             if !redirect::is_redirect(status)
                 || self.with_reader(op, |it| it.stated(&response).is_some())

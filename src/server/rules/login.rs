@@ -8,6 +8,7 @@ use super::request::Template;
 use chaos::plan::http::names;
 use chaos::plan::server::ServerPlan;
 use chaos::plan::setup::DetailedStep;
+use chaos::secret_names::is_secret;
 
 /// How the path of a login ends, without punctuation and extension.
 const PATHS: [&str; 7] =
@@ -24,7 +25,7 @@ pub(super) enum Cookies {
 
 pub(super) fn is_repeated(plan: &ServerPlan, step: &DetailedStep, cookies: Cookies) -> bool {
     let is_any_marked = plan.setup.iter().any(|step| step.detailed().login == Some(true));
-    if step.request.is_none() || step.login.is_some() || is_any_marked {
+    if (step.run.is_some() && step.node.is_some()) || step.login.is_some() || is_any_marked {
         return step.login == Some(true);
     }
     let has_token = plan.setup.iter().any(|step| captures_token(plan, &step.detailed()));
@@ -38,8 +39,13 @@ pub(super) fn is_required(plan: &ServerPlan, step: &DetailedStep) -> bool {
     step.login == Some(true) || captures_token(plan, step)
 }
 
+/// Outside a header a captured value may also be the id of an object, which must not be created again.
 fn captures_token(plan: &ServerPlan, step: &DetailedStep) -> bool {
-    plan.http().is_some_and(|rules| step.capture.keys().any(|name| rules.has_in_header(name)))
+    let Some(rules) = plan.http() else { return false };
+    step.capture.keys().any(|name| {
+        let is_sent = rules.operations().values().any(|rule| rule.has(name));
+        rules.has_in_header(name) || (is_sent && (is_secret(name) || has_login_path(step)))
+    })
 }
 
 fn template(step: &DetailedStep) -> Option<Template<'_>> {
@@ -71,12 +77,15 @@ mod tests {
         let token = json!({ "request": "POST /a", "capture": { "token": "/t" } });
         let form = json!({ "request": "GET /", "capture": { "csrf": "/t" } });
         let marked = |login: bool| json!({ "request": "POST /a", "login": login });
-        let client = json!({ "http": { "get": "GET /" }, "headers": { "A": "${token}" } });
+        let gives = |name: &str| json!({ "run": "./a", "capture": { name: "(.+)" } });
+        let client =
+            json!({ "http": { "get": "GET /${shop}?${jwt}" }, "headers": { "A": "${token}" } });
         for (setup, cookies, wanted) in [
             (json!(["POST /users", "POST /enter"]), [Cookies::None, New], [false, true]),
             (json!(["POST /enter", "POST /products"]), [New, Known], [true, false]),
             (json!(["POST /users", "POST /users/sign_in"]), [New, Known], [true, true]),
             (json!([form, "POST /login.php a=${csrf}"]), [Known, Known], [true, true]),
+            (json!([gives("shop"), gives("jwt")]), [Cookies::None; 2], [false, true]),
             (json!(["POST /reset", token]), [New, Known], [false, true]),
             (json!(["POST /login", token]), [New, Known], [true, true]),
             (json!(["POST /login", marked(true)]), [New, Known], [false, true]),

@@ -17,7 +17,7 @@ use chaos::plan::server::ServerPlan;
 use chaos::plan::setup::{DetailedStep, SetupStep};
 use chaos_node::{NodeId, Op, Value};
 use chaos_os::sync::lock;
-use chaos_system::{Place, Refused};
+use chaos_system::{Place, Process, Refused, Runner};
 use std::io;
 use std::sync::{Arc, Mutex};
 
@@ -29,6 +29,24 @@ const UNAVAILABLE: std::ops::RangeInclusive<u16> = 502..=504;
 pub(in crate::server) struct Setup {
     pub(in crate::server) plan: Arc<ServerPlan>,
     pub(in crate::server) learned: Arc<Mutex<Learned>>,
+}
+
+/// Runs the commands of a login again.
+#[derive(Clone)]
+pub(in crate::server) struct Shell {
+    pub(in crate::server) runner: Runner,
+    pub(in crate::server) env: Vec<(String, String)>,
+}
+
+impl Shell {
+    /// None if the command fails.
+    async fn output(&self, run: &str, session: &Session) -> Option<String> {
+        let mut process = Process::new("sh").args(["-c", run]);
+        process.env = self.env.iter().cloned().chain(session.values.clone()).collect();
+        let output = (self.runner)(process, String::new()).await.ok()?;
+        let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+        output.status.success().then_some(text)
+    }
 }
 
 impl Setup {
@@ -156,7 +174,7 @@ impl Setup {
 
     /// Repeats the steps of the login, unless that is under way. It is a task of its own, because hashing a password
     /// may take longer than a client waits.
-    pub(super) fn log_in_again(&self, hosts: &Hosts) {
+    pub(super) fn log_in_again(&self, hosts: &Hosts, shell: Option<&Shell>) {
         let learned = &mut *lock(&self.learned);
         if learned.logins.is_empty() || learned.login.as_ref().is_some_and(|it| !it.is_finished()) {
             return;
@@ -164,11 +182,15 @@ impl Setup {
         let (setup, steps, mut session) =
             (self.clone(), learned.logins.clone(), learned.session.clone());
         let patience = self.plan.patience.min(chaos_node::Nanos::from_secs(5));
-        let hosts = hosts.clone();
+        let (hosts, shell) = (hosts.clone(), shell.cloned());
         let login = async move {
             for (step, mut roots) in steps {
                 let mut next = session.clone();
-                match setup.at_any(&step, &mut roots, &hosts, "", &mut next).await {
+                let output = match &step.run {
+                    Some(run) => shell.as_ref()?.output(run, &session).await?,
+                    None => String::new(),
+                };
+                match setup.at_any(&step, &mut roots, &hosts, &output, &mut next).await {
                     Ok(_) => session = next,
                     Err(error)
                         if Refused::reason(&error).is_some()
@@ -208,8 +230,11 @@ fn check_step(plan: &ServerPlan, step: &DetailedStep) -> Result<(), String> {
         (Some(request), None) => Template::read(request)
             .map(drop)
             .map_err(|why| format!("{why}; a command is written as `{{ run: COMMAND }}`"))?,
-        (None, Some(_)) if step.login == Some(true) || !step.headers.is_empty() => {
-            return Err("`login` and `headers` belong to a `request`".to_owned());
+        (None, Some(_)) if !step.headers.is_empty() => {
+            return Err("`headers` belong to a `request`".to_owned());
+        }
+        (None, Some(_)) if step.login == Some(true) && step.node.is_some() => {
+            return Err("a command with `in` cannot be repeated: log in by a `request` or by a command without `in`".to_owned());
         }
         (None, Some(_)) => {}
         _ => return Err("expected either `request` or `run`".to_owned()),

@@ -2,7 +2,7 @@
 
 use super::{BRIEF, run, says, server};
 
-const STORE: &str =
+pub(super) const STORE: &str =
     "{ http: { get: 'GET /get/${key}', put: 'GET /put/${key}/${value}' }, value: /v }";
 const LOCK: &str = "{ http: { acquire: 'GET /acquire/${key}/${value}', release: 'GET /release/${key}/${value}', \
                     holder: 'GET /holder/${key}' }, value: /v }\n  api: lock";
@@ -63,7 +63,8 @@ fn a_queue_that_may_lose_messages_must_work_again_and_repeat_none() {
         run(&server(&format!("habits.py broker {habit}"), QUEUE, &keys), "--exact")
     };
     says(&queue("", false).code(1), "message-lost");
-    queue("", true).code(0);
+    assert!(!queue("", true).code(0).out.contains("lost-without-faults"));
+    says(&queue("half", true).code(0), "warning[lost-without-faults]");
     says(&queue("deaf", true).code(1), "message-lost");
     says(&queue("twice", true).code(1), "delivered-twice");
 }

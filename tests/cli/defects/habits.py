@@ -49,7 +49,7 @@ def store(operation, key, value=None):
 
 
 def flush():
-    while "never" not in HABITS:
+    while "never" not in HABITS and not (has_restarted and "once" in HABITS):
         time.sleep(2 if "lazy" in HABITS else 0.1)
         with mutex, open("new", "w") as file:
             json.dump(data, file)
@@ -71,7 +71,9 @@ def proxy(*words):
 
 
 def broker(operation, value=None):
-    if operation == "enqueue" and not (has_restarted and "deaf" in HABITS):
+    data["sent"] = data.get("sent", 0) + (operation == "enqueue")
+    drops = "deaf" in HABITS or ("half" in HABITS and data["sent"] % 2)
+    if operation == "enqueue" and not (has_restarted and drops):
         data.setdefault("queue", []).extend([value] * (2 if "twice" in HABITS else 1))
     return data["queue"].pop(0) if operation == "dequeue" and data.get("queue") else None
 

@@ -383,6 +383,9 @@ processes:
     advice: { Let nodes create their schema: [SHARED, DATA] }
 
 tested_by:
+  durability-untested: defects::limits::a_window_that_excuses_everything_is_reported
+  weaker-promise: defects::evidence::a_queue_that_may_lose_messages_must_work_again_and_repeat_none
+  lost-without-faults: defects::evidence::a_queue_that_may_lose_messages_must_work_again_and_repeat_none
   situations-left: situations::an_automatic_campaign_ends_with_its_list_also_after_a_resume
   situations-tried: situations::an_automatic_campaign_ends_with_its_list_also_after_a_resume
   amounts-tried: situations::the_number_of_writes_grows_until_a_store_loses_data

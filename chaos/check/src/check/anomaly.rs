@@ -111,6 +111,39 @@ pub(crate) fn proofs<'a>(
     proofs
 }
 
+/// The anomaly of the read that ended at this time. Where losses are allowed, no other read proves anything.
+pub(crate) fn of_read<'a>(model: &str, execution: &'a Execution, seen: Nanos) -> Proofs<'a> {
+    let keys = by_key(model, &Timeline::of(execution).operations);
+    let proof = |key: &Key<'a>| {
+        let read = key.reads.iter().find(|read| ended(read) == seen)?;
+        let anomaly = if key.has_duplicate(read) {
+            Anomaly::Duplicate
+        } else if key.is_stale(read) {
+            Anomaly::StaleRead
+        } else {
+            let write = key.missed(read)?;
+            let mut later = key.reads.iter().filter(|later| read.is_before(later)).take(READS);
+            (later.all(|later| key.missed(later).is_some())
+                || has_restarted(execution, write, read))
+            .then_some(Anomaly::LostWrite)?
+        };
+        Some((anomaly, *read))
+    };
+    keys.values().find_map(proof).into_iter().collect()
+}
+
+/// The last of some acknowledged writes that a read lacks.
+pub(crate) fn missed_write<'a>(
+    model: &str,
+    operations: &[Operation<'a>],
+    read: &Operation<'_>,
+    counts: &dyn Fn(&Operation<'_>) -> bool,
+) -> Option<Operation<'a>> {
+    let key = by_key(model, operations).remove(&read.key())?;
+    let has_values = knows(model) && !key.is_counter && is_whole_read(read);
+    if has_values { key.missed_among(read, counts).copied() } else { None }
+}
+
 /// Whether the read that ended at this time lacks no acknowledged write, but has an older value than an earlier read.
 pub(crate) fn goes_back(model: &str, execution: &Execution, seen: Nanos) -> bool {
     let keys = by_key(model, &Timeline::of(execution).operations);
@@ -211,8 +244,16 @@ impl<'a> Key<'a> {
 
     /// The last acknowledged write that a read lacks, although no other write can have replaced it.
     fn missed(&self, read: &Operation<'_>) -> Option<&Operation<'a>> {
-        let mut earlier =
-            self.writes.iter().rev().filter(|it| it.ok().is_some() && it.is_before(read));
+        self.missed_among(read, &|_| true)
+    }
+
+    fn missed_among(
+        &self,
+        read: &Operation<'_>,
+        counts: &dyn Fn(&Operation<'_>) -> bool,
+    ) -> Option<&Operation<'a>> {
+        let acknowledged = self.writes.iter().rev().filter(|write| write.ok().is_some());
+        let mut earlier = acknowledged.filter(|write| write.is_before(read) && counts(write));
         if self.is_counter {
             return (self.surplus(read, |it| it.is_before(read)) < 0).then(|| earlier.next())?;
         }

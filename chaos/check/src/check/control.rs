@@ -4,9 +4,8 @@
 
 use chaos_checker::Value;
 use chaos_network::LinkParams;
-use chaos_plan::diagnostic::Diagnostic;
 use chaos_plan::facts::Recorded;
-use chaos_plan::facts::notes::Exchange;
+use chaos_plan::facts::notes::{Exchange, Note, Refusal};
 use chaos_plan::facts::probe::{Outcome, Probe, Samples, Stage};
 use chaos_plan::plan::{Baseline, ClientPlan, Plan, PlannedOperation, Property};
 use chaos_property::{Evidence, Operation, Timeline};
@@ -35,18 +34,22 @@ pub fn plan(failed: &Plan, property: Property) -> Plan {
     plan
 }
 
-/// What a run says if its control has the same: an operation succeeded in the baseline, and was refused at the end.
+/// The refusal that keeps a run from ending well: of an operation that succeeded in the baseline, or else of its last request.
 /// None if anything else was lost too, apart from the visibility of the writes that were refused.
-pub fn refusal(execution: &Recorded) -> Option<Diagnostic> {
-    let (_, samples) = Samples::of(execution, Stage::Operations)?;
+pub fn refusal(execution: &Recorded) -> Option<Refusal> {
+    let samples = Samples::of(execution, Stage::Operations).map(|(_, samples)| samples);
+    let lost = samples.as_ref().map(Samples::lost).unwrap_or_default();
+    if lost.is_empty() {
+        return Note::all(execution).find_map(|(_, note)| match note {
+            Note::Refusal(refusal) => Some(refusal),
+            _ => None,
+        });
+    }
     let mut first = None;
-    for loss in samples.lost() {
-        match (&loss.probe, &loss.outcome) {
-            (Probe::Succeeds(f), Outcome::Refused { status, .. }) => {
-                first.get_or_insert(Diagnostic::RefusedWithoutFaults {
-                    operation: f.clone(),
-                    status: *status,
-                });
+    for loss in lost {
+        match (loss.probe.clone(), loss.outcome.clone()) {
+            (Probe::Succeeds(operation), Outcome::Refused { status, reason }) => {
+                first.get_or_insert(Refusal { operation, status, reason });
             }
             (Probe::ShowsWrites, _) => {}
             _ => return None,

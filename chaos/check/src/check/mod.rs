@@ -26,7 +26,7 @@ pub use noticed::noticed;
 pub use reactions::absent;
 pub use reactions::{Reactions, missed_reaction};
 pub use recoveries::{overtime_to_show, recoveries};
-pub use so_far::final_violation;
+pub use so_far::{final_violation, is_final};
 
 use crate::properties::{
     self, assertions, consistency, invariants, linearizable, locks, overlap, refusals,
@@ -174,7 +174,7 @@ pub fn check_timeline(
             let checked = if is_decided { properties::measure(*property).of(judged) } else { 0 };
             Outcome { property: *property, verdict, checked: Some(checked) }
         };
-        match allowed_loss::apply(plan, *property, judged.execution) {
+        match allowed_loss::messages::apply(plan, *property, judged.execution) {
             Cow::Borrowed(_) => outcome(judged),
             Cow::Owned(execution) => outcome(&RecordedRun::new(
                 &execution,
@@ -244,12 +244,8 @@ pub fn with_run<T>(
 
 /// See [`linearizable::retold`].
 pub fn retold(plan: &Plan, execution: &Execution) -> Option<(Vec<u64>, Retold)> {
-    let Some(AllowedLoss::Recent(window)) = plan.allowed_loss else {
-        return linearizable::retold(&plan.terms(), execution);
-    };
-    let mut execution = execution.clone();
-    allowed_loss::doubt_recent(&mut execution, &plan.model, window);
-    linearizable::retold(&plan.terms(), &execution)
+    // The checker would explain the first loss, although that may be allowed.
+    if plan.allowed_loss.is_some() { None } else { linearizable::retold(&plan.terms(), execution) }
 }
 
 /// Gives a check what it needs of the plan besides its terms.
@@ -271,6 +267,10 @@ fn evaluate(property: Property, plan: &Plan, run: &RecordedRun<'_>) -> chaos_pro
         properties::termination::check(Some(plan), run)
     } else if is(Property::QUEUE_ONCE) && plan.allowed_loss == Some(AllowedLoss::Messages) {
         properties::queue::at_most_once(run)
+    } else if is(Property::LINEARIZABLE)
+        && let Some(AllowedLoss::Recent(window)) = plan.allowed_loss
+    {
+        allowed_loss::recent::check(plan, run, window)
     } else if is(Property::MUTUAL_EXCLUSION) {
         locks::exclusion(run, plan.lease)
     } else if is(Property::LOCK_LIVENESS) {
@@ -338,7 +338,10 @@ fn judge(property: Property, plan: &Plan, run: &RecordedRun<'_>) -> Verdict {
                     *text = words.apply(text);
                 }
             }
-            if property == Property::LINEARIZABLE && plan.target.server.is_some() {
+            if property == Property::LINEARIZABLE
+                && plan.target.server.is_some()
+                && plan.allowed_loss.is_none()
+            {
                 let hint = consistency::hint(run, &evidence);
                 evidence.summary.extend(hint);
             }

@@ -28,7 +28,7 @@ pub fn final_violation(plan: &Plan, so_far: &Recorded) -> Option<Property> {
 }
 
 /// Whether no longer wait could have changed it.
-pub(super) fn is_final(violation: &Violation) -> bool {
+pub fn is_final(violation: &Violation) -> bool {
     if violation.property == Property::CONFIRMATION {
         return confirmation::FINAL_FLAWS.contains(&violation.flaw.as_str());
     }

@@ -91,7 +91,7 @@ pub(super) fn symptoms(plan: &Plan, execution: &Recorded, outcomes: &[Outcome]) 
     for outcome in outcomes {
         let Verdict::Invalid(first) = &outcome.verdict else { continue };
         let (property, before) = (outcome.property, all.len());
-        let execution = &*crate::check::allowed_loss::apply(plan, property, execution);
+        let execution = &*crate::check::allowed_loss::messages::apply(plan, property, execution);
         if property == Property::NO_CRASH {
             all.extend(crashes(plan, execution));
         } else if property == Property::LINEARIZABLE && anomaly::knows(&plan.model) {
@@ -173,7 +173,10 @@ fn anomalies(first: &Violation, plan: &Plan, execution: &Execution) -> Vec<Sympt
         plan.target.names().apply(&mut violation.summary);
         violation
     };
-    let mut proofs = Vec::from_iter(anomaly::proofs(&plan.model, execution, seen, plan.serving()));
+    let mut proofs = Vec::from_iter(match plan.allowed_loss {
+        Some(_) => anomaly::of_read(&plan.model, execution, seen),
+        None => anomaly::proofs(&plan.model, execution, seen, plan.serving()),
+    });
     proofs.sort_by_key(|(_, read)| anomaly::ended(read));
     let is_explained = proofs.first().is_some_and(|(_, read)| anomaly::ended(read) <= seen);
     let mut all = Vec::new();

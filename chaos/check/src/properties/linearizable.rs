@@ -28,7 +28,7 @@ fn check(run: &Run<'_>) -> Verdict {
 }
 
 /// Checks these events in place of the run's history.
-pub(super) fn check_events(run: &Run<'_>, events: &[Event]) -> Verdict {
+pub(crate) fn check_events(run: &Run<'_>, events: &[Event]) -> Verdict {
     match decide(&run.terms, events, run.budget) {
         Ok(Checked::Valid(valid)) if valid.operations == 0 => {
             Verdict::Unknown("no client operation returned anything to check".to_owned())
@@ -62,10 +62,14 @@ fn flaw_without_owners(run: &Run<'_>, events: &[Event]) -> Option<String> {
 
 /// Fails if the history is malformed or the model cannot read it.
 fn decide(terms: &Terms<'_>, events: &[Event], budget: &Budget<'_>) -> Result<Checked, String> {
-    let kind: Kind = terms.model.parse().map_err(|error| format!("{error}"))?;
-    let events = modelled(terms, events).map(bare);
-    let history = History::from_events(events).map_err(|error| error.to_string())?;
+    let (kind, history) = history(terms, events)?;
     kind.check(&history, budget).map_err(|error| error.to_string())
+}
+
+pub(crate) fn history(terms: &Terms<'_>, events: &[Event]) -> Result<(Kind, History), String> {
+    let kind = terms.model.parse().map_err(|error| format!("{error}"))?;
+    let history = History::from_events(modelled(terms, events).map(bare));
+    Ok((kind, history.map_err(|error| error.to_string())?))
 }
 
 /// The events of the operations that the model knows.
@@ -90,8 +94,7 @@ pub fn retold(terms: &Terms<'_>, execution: &Execution) -> Option<(Vec<u64>, Ret
     let events = &as_reads(&execution.history, terms.model);
     let budget = Budget { configurations: 100_000, ..Budget::default() };
     let Ok(Checked::Invalid(violation)) = decide(terms, events, &budget) else { return None };
-    let kind: Kind = terms.model.parse().ok()?;
-    let history = History::from_events(modelled(terms, events).map(bare)).ok()?;
+    let (kind, history) = history(terms, events).ok()?;
     let retold = kind.retell(&history, violation.key.as_ref(), &budget).ok()??;
     let known: Vec<&Event> = modelled(terms, events).collect();
     let calls = retold.operations.iter().map(|operation| index(&known, operation.invoke_index));

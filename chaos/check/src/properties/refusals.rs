@@ -123,7 +123,7 @@ fn fit_the_model(run: &Run<'_>, claims: &Claims) -> Verdict {
 }
 
 /// The history with reads in the place of refusals that have the model's own reason for an absent key.
-pub(super) fn as_reads<'a>(history: &'a [Event], model: &str) -> Cow<'a, [Event]> {
+pub(crate) fn as_reads<'a>(history: &'a [Event], model: &str) -> Cow<'a, [Event]> {
     let Some((_, absent)) = read_of(model) else { return Cow::Borrowed(history) };
     rewritten(history, model, |end| {
         reason(end)?.eq_ignore_ascii_case(absent).then_some(Claim::Absent)

@@ -13,7 +13,7 @@ use chaos_node::Nanos;
 use chaos_text::text::{one_line, shortened};
 use serde::{Deserialize, Serialize};
 
-pub(super) const KIND: Kind = Kind {
+pub const KIND: Kind = Kind {
     name: "command",
     about: "a command of yours runs, such as a failover, and perhaps another that heals it",
     by_default: false,

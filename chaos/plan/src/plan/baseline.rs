@@ -49,6 +49,9 @@ pub struct Baseline {
     /// Whether the boot only reads, so that a fault can precede the first write.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub starts_empty: bool,
+    /// Whether the faults begin without a wait for `may_lose`, because another run outwaits that.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub stays_recent: bool,
     /// Whether faults also hit the roles that the workload spares.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub ignores_roles: bool,

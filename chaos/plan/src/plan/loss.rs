@@ -1,10 +1,11 @@
 //! What a system may lose of the operations that it has acknowledged.
 
+use super::Plan;
 use crate::property::Property;
 use chaos_node::Nanos;
 use serde::{Deserialize, Serialize};
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum AllowedLoss {
     /// Those of this time before a crash.
@@ -14,6 +15,37 @@ pub enum AllowedLoss {
 }
 
 impl AllowedLoss {
+    /// The time after which a write must survive. A day or more describes a cache, for which no run waits.
+    pub fn window(self) -> Option<Nanos> {
+        match self {
+            AllowedLoss::Recent(window) if window < Nanos::from_secs(24 * 3600) => Some(window),
+            _ => None,
+        }
+    }
+
+    /// What is left of the properties that it weakens.
+    pub fn promise(self) -> String {
+        match self {
+            AllowedLoss::Recent(_) if self.window().is_none() => {
+                "linearizable, except that a crash may lose everything (`may_lose`)".to_owned()
+            }
+            AllowedLoss::Recent(window) => {
+                format!("linearizable, except that a crash may lose its last {window} (`may_lose`)")
+            }
+            AllowedLoss::Messages => {
+                "any message or job may be lost, but new ones arrive after the faults (`at_most_once`)".to_owned()
+            }
+        }
+    }
+
+    /// What it [excuses](crate::diagnostic::Diagnostic::WeakerPromise).
+    pub(crate) fn unit(self) -> &'static str {
+        match self {
+            AllowedLoss::Recent(_) => "writes before a crash were excused",
+            AllowedLoss::Messages => "never arrived",
+        }
+    }
+
     pub fn weakens(self, property: Property) -> bool {
         match self {
             AllowedLoss::Recent(_) => property == Property::LINEARIZABLE,
@@ -21,5 +53,14 @@ impl AllowedLoss {
                 [Property::QUEUE_DELIVERY, Property::CONFIRMATION].contains(&property)
             }
         }
+    }
+}
+
+impl Plan {
+    /// Leaves out a long wait for `may_lose` before the faults, unless a crash could then undo the `setup`.
+    pub fn skip_long_window(&mut self) {
+        let is_long = self.allowed_loss.and_then(AllowedLoss::window) > Some(Nanos::from_secs(30));
+        self.baseline.stays_recent =
+            is_long && self.target.server.as_ref().is_none_or(|server| server.setup.is_empty());
     }
 }

@@ -39,7 +39,7 @@ pub struct DetailedStep {
     /// More headers for this request.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub headers: BTreeMap<String, String>,
-    /// Whether the request is repeated when the session expires. By default those are that obtain its token or its cookies.
+    /// Whether the step is repeated when the session expires. By default those are that obtain its token or its cookies.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub login: Option<bool>,
 }

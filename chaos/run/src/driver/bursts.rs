@@ -204,7 +204,8 @@ impl<'a> Bursts<'a> {
     }
 
     pub(super) fn attempted(&mut self, now: Nanos, client: usize, attempt: Attempt) -> Command {
-        if let (Some(burst), Attempt::Answered(Reply::Redirect(None))) = (&mut self.burst, &attempt)
+        if let (Some(burst), Attempt::Answered(Reply::Redirect(None)) | Attempt::Declined(_)) =
+            (&mut self.burst, &attempt)
             && self.nodes.contains(&burst.node)
         {
             burst.declined.insert(client);

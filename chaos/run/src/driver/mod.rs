@@ -439,7 +439,10 @@ impl<'a> Driver<'a> {
         self.response.has_arrived |= self.is_trial(client)
             && matches!(
                 attempt,
-                Attempt::Answered(_) | Attempt::Refused(_) | Attempt::Unexplained(_)
+                Attempt::Answered(_)
+                    | Attempt::Refused(_)
+                    | Attempt::Declined(_)
+                    | Attempt::Unexplained(_)
             );
         let todo = self.clients[client].session.attempted(self.now, attempt);
         self.follow(client, todo, is_response);

@@ -8,6 +8,7 @@ use chaos_checker::EventType;
 use chaos_client::Completion;
 use chaos_node::behaviour::{self, Api};
 use chaos_node::{Nanos, NodeId, Op, Operation, Profile, Rng, Value, Values};
+use chaos_plan::facts::notes::Refusal;
 use chaos_plan::facts::probe::{Outcome, Probe, Sample, Samples, Stage, lost};
 use chaos_plan::plan::http::HttpRules;
 use chaos_plan::plan::{AllowedLoss, Plan, PlannedOperation};
@@ -87,7 +88,7 @@ impl<'a> Survey<'a> {
             of_followers: BTreeSet::new(),
             round: Round { began: now, queue: trials.clone().into(), ..Round::default() },
             trials,
-            has_aged: false,
+            has_aged: plan.baseline.stays_recent,
         })
     }
 
@@ -114,7 +115,7 @@ impl<'a> Survey<'a> {
 
     fn next_pass(&mut self, now: Nanos) -> Option<Nanos> {
         // A crash may lose all recent writes, so those of the first pass must be old when the faults begin.
-        if let Some(AllowedLoss::Recent(window)) = self.plan.allowed_loss
+        if let Some(window) = self.plan.allowed_loss.and_then(AllowedLoss::window)
             && !std::mem::replace(&mut self.has_aged, true)
         {
             self.round = Round {
@@ -175,10 +176,7 @@ impl<'a> Survey<'a> {
         self.of_followers.extend(refusal.clone().filter(|_| self.round.deadline.is_none()));
         let is_ok = done.kind == EventType::Ok;
         let Round { pass, written, sums, queue, was_refused, .. } = &mut self.round;
-        let is_refused = match response.status {
-            Some(status) => !is_ok && (400..500).contains(&status),
-            None => done.kind == EventType::Fail && done.setback.is_none(),
-        };
+        let is_refused = !is_ok && has_responded && Refusal::may_have(response.status);
         let mut add = |probe: Probe, holds: bool, reason: &str| {
             let outcome = match (holds, is_refused) {
                 (true, _) => Outcome::Works,

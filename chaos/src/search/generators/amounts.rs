@@ -4,7 +4,9 @@
 //! and the cheapest next step goes first. All earlier steps together cost a third of the last.
 
 use super::{Finished, PlanGenerator, Proposal};
+use crate::experiment::growth::FACTOR;
 use crate::faults::Fault;
+use crate::plan::AllowedLoss;
 use crate::search::ledger::{EntryId, RUN, Status};
 use crate::search::listed::ListedFault;
 use crate::search::schedule::Share;
@@ -16,7 +18,6 @@ use chaos_node::Nanos;
 use std::collections::BTreeSet;
 
 const NAME: &str = "amounts";
-const FACTOR: u64 = 4;
 pub(super) const FIRST_WRITES: u64 = 800;
 const FIRST_TIME: Nanos = Nanos::from_secs(40);
 /// A step that would cost more is left out, because it could exceed the CPU limit of a run.
@@ -26,6 +27,8 @@ const MAX_COST: u64 = 10_000_000;
 enum Amount {
     Writes,
     Idleness,
+    /// The time of `may_lose` between two crashes, which are the fault with this index.
+    Window(usize, Nanos),
     /// Of the fault with this index.
     Outage(usize),
 }
@@ -50,6 +53,12 @@ pub(super) fn open(state: &mut State, weight: u64) -> Option<Share> {
     }
     let mut seen = BTreeSet::new();
     for (index, fault) in faults.iter().enumerate() {
+        if let Some(window) = workload.allowed_loss.and_then(AllowedLoss::window)
+            && (fault.kills_all() || (fault.is_crash() && fault.victim == Victim::Leader))
+            && (fault.has_episodes && !fault.is_long)
+        {
+            amounts.insert(0, (Amount::Window(index, window), 1, 1));
+        }
         let is_kill = matches!(fault.form(), Fault::Kill(_));
         let is_silent = fault.form().silences() && !fault.form().kills();
         if fault.is_long
@@ -93,6 +102,7 @@ fn episodes(state: &State, amount: Amount, step: usize, seed: u64) -> Vec<situat
     let (faults, data) = match amount {
         Amount::Writes => (closing_faults(state), Data::Writes(FIRST_WRITES * times)),
         Amount::Idleness => (closing_faults(state), Data::Aged(FIRST_TIME * times)),
+        Amount::Window(fault, window) => (vec![fault; 2], Data::Aged(window)),
         Amount::Outage(fault) => (vec![fault], Data::Tiny),
     };
     let episode = |fault| Situation { data, ..Situation::usual(fault) }.episode(state, seed);
@@ -100,6 +110,9 @@ fn episodes(state: &State, amount: Amount, step: usize, seed: u64) -> Vec<situat
     if let Amount::Outage(fault) = amount {
         episodes[0].name = format!("{} for {}", state.faults[fault].name, FIRST_TIME * times);
         episodes[0].lasts = situation::offbeat(FIRST_TIME * times, seed);
+    } else if let Amount::Window(..) = amount {
+        episodes[0].name += " since a restart";
+        episodes[0].situation.data = Data::Tiny;
     }
     episodes[0].needs_victim = !state.workload.target.has_roles();
     episodes

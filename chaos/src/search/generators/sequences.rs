@@ -47,11 +47,13 @@ impl PlanGenerator for Sequences {
     }
 
     fn observe(&mut self, state: &mut State, _: &Finished<'_>) {
+        if !matches!(self.family, Family::CrashLoop) {
+            return;
+        }
         let was_empty = std::mem::take(&mut self.points).is_empty();
         for ((role, feature), count) in &state.reached {
-            if let (Family::CrashLoop, Feature::Point(point)) = (self.family, feature)
-                && !point.is_between_messages()
-                && state.has_crash(*role)
+            if let Feature::Point(point) = feature
+                && (!point.is_between_messages() && state.has_crash(*role))
             {
                 self.points.push((*role, IoPoint { occurrence: 1, ..point.clone() }, *count));
             }

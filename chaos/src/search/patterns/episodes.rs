@@ -53,6 +53,9 @@ pub(in crate::search) fn plan(state: &State, episodes: &[Episode], seed: u64) ->
     let mut run = Run { builder: Builder::new(&workload, state.world, faults, seed)?, load, data };
     for (index, episode) in (0..).zip(episodes) {
         run.builder.mark(&episode.name, index, episodes.len() as u64);
+        if episode.situation.data != data {
+            run.data = episode.situation.data;
+        }
         match &episode.watch {
             Some(watch) if workload.target.is_election() => {
                 elections::at_point(&mut run.builder, episode, watch);

@@ -5,6 +5,8 @@
 //! without asking the model. Any other code is *opaque*: the model is asked once per state and
 //! action.
 
+use std::collections::BTreeSet;
+
 use rustc_hash::FxHashMap;
 
 use super::interning::{ByNumber, Interning};
@@ -101,11 +103,22 @@ pub(crate) enum Steps {
     Many { start: u32, len: u32 },
 }
 
+/// An action that is not the model's own, for [rollbacks](crate::linearizable::rollback). Their numbers count down from
+/// [`PLAIN`].
+enum Choice {
+    /// Possible in these states, which are sorted.
+    Read(Vec<StateId>),
+    Write(Steps),
+    /// Possible in no state. It keeps those in which it was tried.
+    Impossible(BTreeSet<StateId>),
+}
+
 /// A model with the states and actions of one object, and the steps asked for so far.
 pub(crate) struct Space<'m> {
     model: Box<dyn ByNumber + 'm>,
     memo: FxHashMap<(StateId, u32), Steps>,
     several: Vec<StateId>,
+    choices: Vec<Choice>,
     /// The cost of the steps since the last [`Space::take_work`], in units of a `Meter`.
     work: usize,
 }
@@ -116,7 +129,13 @@ impl<'m> Space<'m> {
     }
 
     pub(crate) fn of(model: Box<dyn ByNumber + 'm>) -> Space<'m> {
-        Space { model, memo: FxHashMap::default(), several: Vec::new(), work: 0 }
+        Space {
+            model,
+            memo: FxHashMap::default(),
+            several: Vec::new(),
+            choices: Vec::new(),
+            work: 0,
+        }
     }
 
     /// The same model without states, for another object.
@@ -237,7 +256,55 @@ impl<'m> Space<'m> {
         self.model.bytes() + memo + several
     }
 
+    /// A read that returned one of these states, which are sorted.
+    pub(crate) fn read_of_any(&mut self, states: &[StateId]) -> Code {
+        match *states {
+            [state] => Code { need: Need::Is(state), make: Make::Same, action: PLAIN },
+            _ => self.add(Need::Opaque, Make::Same, Choice::Read(states.to_vec())),
+        }
+    }
+
+    pub(crate) fn write_of_any(&mut self, states: &[StateId]) -> Code {
+        if let [state] = *states {
+            return Code { need: Need::Any, make: Make::To(state), action: PLAIN };
+        }
+        let steps = Steps::Many { start: self.several.len() as u32, len: states.len() as u32 };
+        self.several.extend(states);
+        self.add(Need::Any, Make::Opaque, Choice::Write(steps))
+    }
+
+    pub(crate) fn impossible_read(&mut self) -> Code {
+        self.add(Need::Opaque, Make::Same, Choice::Impossible(BTreeSet::new()))
+    }
+
+    /// The states in which a search has tried the [`Space::impossible_read`] that was added last.
+    pub(crate) fn offered_states(&self) -> Vec<StateId> {
+        let Some(Choice::Impossible(states)) = self.choices.last() else { return Vec::new() };
+        states.iter().copied().collect()
+    }
+
+    /// Their codes become invalid.
+    pub(crate) fn forget_choices(&mut self) {
+        self.choices.clear();
+    }
+
+    fn add(&mut self, need: Need, make: Make, choice: Choice) -> Code {
+        self.choices.push(choice);
+        Code { need, make, action: PLAIN - self.choices.len() as u32 }
+    }
+
     fn ask(&mut self, state: StateId, action: u32) -> Steps {
+        match self.choices.get_mut((PLAIN - 1 - action) as usize) {
+            Some(Choice::Read(states)) => {
+                return states.binary_search(&state).map_or(Steps::None, |_| Steps::One(state));
+            }
+            Some(Choice::Write(steps)) => return *steps,
+            Some(Choice::Impossible(offered)) => {
+                offered.insert(state);
+                return Steps::None;
+            }
+            None => {}
+        }
         if let Some(steps) = self.memo.get(&(state, action)) {
             return *steps;
         }

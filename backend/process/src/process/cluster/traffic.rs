@@ -77,10 +77,33 @@ impl Traffic {
             && !context.site.arena.with_traffic(|links| links.has_traffic(Endpoint::of(node)))
             && !shares_file(context, &nodes[node])
         {
-            let text = "has had no traffic with other nodes".to_owned();
-            context.note(node, Observation::Note { topic: NO_TRAFFIC.to_owned(), text });
+            note(context, node);
         }
     }
+}
+
+/// Notes the nodes that cannot have held any data, so that `may_lose` excuses nothing at their crashes.
+pub(super) fn note_bystanders(context: &mut Context, plan: &Plan) {
+    // The user's own clients may talk to any node.
+    let asks_first_role = plan.target.server.as_ref().is_some_and(|server| {
+        !plan.target.has_client_program()
+            && server.http().is_none_or(|rules| rules.command.is_empty())
+    });
+    if plan.allowed_loss.is_some()
+        && asks_first_role
+        && !is_used(&context.site.place(NodeId(1)).drive)
+    {
+        for node in (plan.serving() + 1..=plan.nodes).map(NodeId) {
+            if !context.site.arena.with_traffic(|links| links.has_traffic(Endpoint::of(node))) {
+                note(context, node);
+            }
+        }
+    }
+}
+
+fn note(context: &mut Context, node: NodeId) {
+    let text = "has had no traffic with other nodes".to_owned();
+    context.note(node, Observation::Note { topic: NO_TRAFFIC.to_owned(), text });
 }
 
 /// Whether a node has a file of the shared drive open, as one does that waits for a lock there.

@@ -61,6 +61,7 @@ pub(super) async fn last_tasks(
             cluster.warn_of_sidecars(node, "exited");
         }
     }
+    crate::process::cluster::traffic::note_bystanders(&mut cluster.context, plan);
     if !plan.target.is_clientless() && cluster.traffic.is_absent(&cluster.context, &cluster.nodes) {
         cluster.diagnose(Diagnostic::NodesUnconnected { nodes: plan.nodes });
     }

@@ -303,7 +303,10 @@ impl<'a> Prober<'a> {
                 }
             };
             self.latency = self.now().saturating_sub(began);
-            if matches!(attempt, Attempt::Answered(_) | Attempt::Unexplained(_)) {
+            if matches!(
+                attempt,
+                Attempt::Answered(_) | Attempt::Declined(_) | Attempt::Unexplained(_)
+            ) {
                 self.slowest = self.slowest.max(self.latency);
             }
             todo = self.session.attempted(self.now(), attempt);

@@ -12,7 +12,7 @@ use chaos_backend_events::Tasks;
 use chaos_client::Attempt;
 use chaos_node::{Nanos, NodeId, Reply, Request, Value};
 use chaos_plan::diagnostic::Diagnostic;
-use chaos_plan::facts::notes::{Exchange, Note};
+use chaos_plan::facts::notes::{Exchange, Note, Refusal};
 use chaos_plan::faults::Fault;
 use chaos_plan::plan::template::Template;
 use chaos_plan::plan::{Plan, PlannedFault, Property};
@@ -41,6 +41,8 @@ struct Run<'a, 'p> {
     next_status: Nanos,
     /// How often the program of the reader has hung in a row.
     hangs: u32,
+    /// That of the last attempt which did not time out.
+    refusal: Option<(NodeId, Refusal)>,
     /// Why the program of the reader keeps failing although all nodes listen. The cluster is then not to blame.
     broken_reader: Option<(Diagnostic, String)>,
 }
@@ -132,6 +134,7 @@ pub async fn run<'p>(
         next_look: Nanos::ZERO,
         next_status: Nanos::ZERO,
         hangs: 0,
+        refusal: None,
         broken_reader: None,
     }
     .drive()
@@ -209,6 +212,9 @@ impl Run<'_, '_> {
         let ready = self.cluster.now();
         self.driver.start(ready);
         while self.checkpoint(ready)? && self.work().await? == Pause::Checkpoint {}
+        if let (Some((node, refusal)), Some(_)) = (self.refusal.take(), &self.plan.target.server) {
+            self.cluster.record(node, Note::Refusal(refusal));
+        }
         if self.hangs > 0 {
             self.cluster.record(NodeId(1), Note::ClientHung(self.hangs));
         }
@@ -265,6 +271,9 @@ impl Run<'_, '_> {
                     transport.malformed.take().into_iter().for_each(|reason| self.cluster.inconclusive(reason));
                     self.note_client_failure(&transport);
                     self.watch_reader(client, &transport);
+                    if !matches!(attempt, None | Some(Attempt::Elapsed | Attempt::Unsent)) {
+                        self.refusal = transport.refusal.take();
+                    }
                     if let Some(status) = transport.status.take() {
                         self.pass(Event::Status { client, status })?;
                     }

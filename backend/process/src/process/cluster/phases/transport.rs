@@ -5,6 +5,7 @@ use chaos_backend_events::before;
 use chaos_client::Attempt;
 use chaos_client::padding::Padding;
 use chaos_node::{Nanos, NodeId, Reply, Request, is_removal};
+use chaos_plan::facts::notes::Refusal;
 use chaos_system::{Malformed, Refused};
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -32,6 +33,7 @@ pub(super) struct Transport {
     pub(super) failures: Rc<RefCell<ClientFailures>>,
     /// The HTTP status of the last attempt.
     pub(super) status: Option<u16>,
+    pub(super) refusal: Option<(NodeId, Refusal)>,
     /// The last node that got a request, with the [transcript](chaos_system::Client::transcript).
     pub(super) transcript: Option<(NodeId, (String, Option<String>))>,
 }
@@ -50,6 +52,7 @@ impl Transport {
             failures: Rc::default(),
             transcript: None,
             status: None,
+            refusal: None,
         }
     }
 
@@ -114,6 +117,7 @@ impl Transport {
         until: Nanos,
     ) -> Attempt {
         let (site, launcher) = (self.site.clone(), self.launcher.clone());
+        self.refusal = None;
         let limit = Instant::now() + Duration::from(until.saturating_sub(site.arena.now()));
         let key = if self.program.is_some() { ALL_NODES } else { node.0.into() };
         let mut link = match self.links[key].take() {
@@ -157,6 +161,21 @@ impl Transport {
         }
         self.transcript = link.transcript().map(|transcript| (node, transcript));
         self.links[key] = keeps.then_some(link);
+        let attempt = match (attempt, &self.transcript) {
+            (Attempt::Answered(Reply::Redirect(None)), Some((_, (sent, Some(response))))) => {
+                Attempt::Declined(format!("{node} declined `{sent}`: {response}"))
+            }
+            (attempt, _) => attempt,
+        };
+        if let Attempt::Refused(reason)
+        | Attempt::Declined(reason)
+        | Attempt::Unexplained(reason)
+        | Attempt::Answered(Reply::Fail(reason) | Reply::Info(reason)) = &attempt
+            && Refusal::may_have(self.status)
+        {
+            let (operation, reason) = (request.op.f, reason.clone());
+            self.refusal = Some((node, Refusal { operation, status: self.status, reason }));
+        }
         attempt
     }
 

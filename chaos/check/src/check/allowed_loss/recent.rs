@@ -1,0 +1,209 @@
+//! `may_lose`: when a node crashes, each key may return to a value that it had within the window before.
+//!
+//! [`rollback`] defines and checks that. This file decides which faults are crashes, and where their windows begin.
+
+use super::Excused;
+use crate::check::{NO_TRAFFIC, anomaly};
+use crate::properties::{linearizable, refusals};
+use chaos_checker::linearizable::rollback::{self, Crash, Explained};
+use chaos_client::INITIAL_STATE;
+use chaos_consensus::evidence::At;
+use chaos_node::{Nanos, NodeId, Observation};
+use chaos_plan::faults::{Outage, command, disk, idle, kill, outage, power_cut, wipe};
+use chaos_plan::plan::{AllowedLoss, Plan};
+use chaos_property::{Execution, FaultRecord, Operation, Run, Verdict};
+use chaos_text::text::{bare, shortened};
+use std::collections::{BTreeMap, BTreeSet};
+
+pub(crate) fn check(plan: &Plan, run: &Run<'_>, window: Nanos) -> Verdict {
+    let crashes = crashes(plan, run.execution, window);
+    let events = refusals::as_reads(&run.execution.history, run.terms.model);
+    let usual = || linearizable::check_events(run, &events);
+    let Ok((kind, history)) = linearizable::history(&run.terms, &events) else { return usual() };
+    if crashes.is_empty() || run.timeline.operations.iter().all(|one| one.ok().is_none()) {
+        return usual();
+    }
+    match rollback::check(kind, &history, &crashes, run.budget) {
+        Ok(Explained::All) => Verdict::Valid,
+        Ok(Explained::Not(wrong)) => {
+            let is_wrong = |one: &&Operation<'_>| {
+                (one.call.process, one.call.time) == (wrong.process, wrong.call)
+                    && one.end.map(|end| end.time) == wrong.ret
+            };
+            match run.timeline.operations.iter().rfind(is_wrong) {
+                Some(found) => violation(run, found, &crashes, window),
+                None => usual(),
+            }
+        }
+        Ok(Explained::Unknown) => Verdict::Unknown(
+            "`may_lose` allows too many histories to check: use more `keys` or fewer `clients`"
+                .to_owned(),
+        ),
+        Err(error) => Verdict::Unknown(error.to_string()),
+    }
+}
+
+fn violation(run: &Run<'_>, wrong: &Operation<'_>, crashes: &[Crash], window: Nanos) -> Verdict {
+    let (model, end) = (run.terms.model, wrong.end.unwrap_or(wrong.call));
+    let earlier = &crashes[..crashes.partition_point(|crash| crash.from < end.time)];
+    let is_safe = |write: &Operation<'_>| !is_recent(write, earlier);
+    let missed = anomaly::missed_write(model, &run.timeline.operations, wrong, &is_safe);
+    let corrupt = anomaly::corrupt_read(model, run.execution).map(|read| read.call.index);
+    let (flaw, why) = match missed {
+        _ if corrupt == Some(wrong.call.index) => {
+            (anomaly::NEVER_WRITTEN, "which no client wrote".to_owned())
+        }
+        Some(write) => {
+            let acknowledged = anomaly::ended(&write);
+            let age = match earlier.iter().find(|crash| crash.to >= write.call.time) {
+                Some(crash) => {
+                    let age = At(Nanos(crash.from.0).saturating_sub(acknowledged));
+                    format!("{age} before the next crash, and `may_lose` is {window}")
+                }
+                None => "and no node has crashed since".to_owned(),
+            };
+            let (f, value, at) = (&write.call.f, &write.call.value, At(acknowledged));
+            ("stale-or-lost-value", format!("but {f} {value} was acknowledged at {at}, {age}"))
+        }
+        None => (
+            "impossible-result",
+            format!("which is impossible even if each crash lost its last {window} (`may_lose`)"),
+        ),
+    };
+    let result = end.error.clone().unwrap_or_else(|| end.value.to_string());
+    let result = shortened(&result, 80);
+    let (f, key, at) = (&wrong.call.f, wrong.key(), At(anomaly::ended(wrong)));
+    let summary =
+        format!("{f} {} by client {} returned {result} at {at}, {why}", bare(&key), end.process);
+    Verdict::contradicted(flaw, summary, &Vec::from_iter(missed.iter().chain([wrong])))
+}
+
+/// Whether one of these crashes may have lost it.
+fn is_recent(write: &Operation<'_>, crashes: &[Crash]) -> bool {
+    let end = write.end.unwrap_or(write.call).time;
+    crashes.iter().any(|crash| crash.since <= end && write.call.time <= crash.to)
+}
+
+pub(super) fn excused(plan: &Plan, execution: &Execution, window: Nanos) -> Excused {
+    let (crashes, mut writes) =
+        (crashes(plan, execution, window), plan.api_timeline(execution).operations);
+    writes.retain(|write| {
+        write.call.f != plan.read
+            && write.ok().is_some_and(|end| end.node.as_deref() != Some(INITIAL_STATE))
+            && crashes.last().is_some_and(|last| write.call.time <= last.to)
+    });
+    Excused {
+        promise: AllowedLoss::Recent(window),
+        acknowledged: writes.len() as u64,
+        excused: writes.iter().filter(|write| is_recent(write, &crashes)).count() as u64,
+        without_fault: 0,
+    }
+}
+
+/// In order of time. Those that overlap are cut into pieces.
+fn crashes(plan: &Plan, execution: &Execution, window: Nanos) -> Vec<Crash> {
+    let (faults, mut spans) = (of_store(plan, execution), Vec::new());
+    for fault in &faults {
+        let (Some(from), kind) = (fault.applied, fault.kind.as_str()) else { continue };
+        // After a signal, a disk error or the user's command, a process may exit at any time.
+        let may_exit = outage(fault) == Some(Outage::Killed)
+            || ([disk::KIND.name, command::KIND.name].contains(&kind) && fault.effect.is_some());
+        if [kill::KIND.name, power_cut::KIND.name, wipe::KIND.name].contains(&kind) {
+            spans.push((from, from));
+        } else if may_exit {
+            spans.push((from, fault.ended.unwrap_or(Nanos::MAX).max(from)));
+        }
+    }
+    let ends = BTreeSet::from_iter(spans.iter().flat_map(|(from, to)| [*from, *to]));
+    let mut pieces = BTreeMap::new();
+    for (from, to) in spans {
+        let within = ends.range(from..=to).copied();
+        for piece in within.clone().zip(within.skip(usize::from(from < to))) {
+            pieces.insert(piece, start_of(window, piece.0, &faults));
+        }
+    }
+    let time = |time: Nanos| chaos_checker::Nanos(time.0);
+    let crash = |((from, to), since)| Crash { since: time(since), from: time(from), to: time(to) };
+    pieces.into_iter().map(crash).collect()
+}
+
+/// The faults of links, and of the nodes that serve clients or exchange traffic with another node.
+fn of_store<'a>(plan: &Plan, execution: &'a Execution) -> Vec<&'a FaultRecord> {
+    let notes = execution.trace.iter().filter(
+        |traced| matches!(&traced.observation, Observation::Note { topic, .. } if topic == NO_TRAFFIC),
+    );
+    let silent = BTreeSet::from_iter(notes.map(|traced| traced.node));
+    let takes_part = |node: &NodeId| node.0 <= plan.serving() || !silent.contains(node);
+    let concerns = |fault: &&FaultRecord| {
+        let cuts = fault.cut.iter().any(|(from, to)| takes_part(from) && takes_part(to));
+        fault.kind != idle::KIND.name && (cuts || fault.victims.iter().any(takes_part))
+    };
+    execution.faults.iter().filter(concerns).collect()
+}
+
+/// A node cannot flush or replicate while it or its peer is down, paused, cut off or without a disk. So the time of
+/// faults does not count.
+fn start_of(window: Nanos, time: Nanos, faults: &[&FaultRecord]) -> Nanos {
+    let span = |fault: &&FaultRecord| Some((fault.ended.unwrap_or(time), fault.applied?));
+    let mut spans = Vec::from_iter(faults.iter().filter_map(span));
+    spans.sort_unstable();
+    let (mut time, mut left) = (time, window);
+    for (to, from) in spans.into_iter().rev() {
+        let healthy = time.saturating_sub(to);
+        if healthy >= left {
+            break;
+        }
+        (time, left) = (time.min(from), left - healthy);
+    }
+    time.saturating_sub(left)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::check::check;
+    use crate::finding::Case;
+    use crate::testing::{fault, history};
+    use chaos_plan::facts::Recorded;
+
+    #[test]
+    fn only_the_time_without_faults_counts() {
+        let at = Nanos::from_millis;
+        for (span, start) in
+            [((100, 700), 800), ((500, 900), 400), ((500, 1200), 300), ((1100, 1200), 800)]
+        {
+            let pause = fault("pause", span, &[1], &[]);
+            assert_eq!(start_of(at(200), at(1000), &[&pause]), at(start), "{span:?}");
+        }
+    }
+
+    /// The operations are a second apart, the window is 200 ms, and each fault lasts 100 ms.
+    #[test]
+    fn a_crash_may_lose_its_window_and_nothing_else() {
+        const LOST: &str = "linearizable/lost-write";
+        for (operations, kind, times, expected) in [
+            ("put=a put=b get=a", "kill", &[2100][..], ""),
+            ("put=a put=b get=a", "kill", &[2500], LOST),
+            ("put=a put=b get=a", "pause", &[2100], LOST),
+            ("put=a put=b get=null", "kill", &[2100], LOST),
+            ("put=a put=b get=a", "kill", &[1100, 2500], LOST),
+            ("put=a put=b get=a", "kill", &[1950], LOST),
+            ("put=a put=b get=a", "terminate", &[1950, 1990], ""),
+            ("put=a put=b put=c get=a", "kill", &[2100, 3100], ""),
+            ("put=a put=b get=b get=a", "kill", &[2100, 3500], LOST),
+            ("put=a put=b get=a get=b", "kill", &[3100], "linearizable/stale-read"),
+            ("put=a put=b get=z", "kill", &[2100], "linearizable/value-never-written"),
+        ] {
+            let (mut plan, mut execution) = history("kv", operations);
+            plan.allowed_loss = Some(AllowedLoss::Recent(Nanos::from_millis(200)));
+            execution.nodes = vec![Default::default()];
+            execution.faults =
+                times.iter().map(|at| fault(kind, (*at, at + 100), &[1], &[])).collect();
+            let execution = Recorded::from(execution);
+            let outcomes = check(&plan, &execution, &Default::default());
+            let case = Case::new(plan, execution, outcomes, &BTreeSet::new());
+            let found = String::from_iter(case.failures.iter().map(|one| one.id.symptom()));
+            assert_eq!(found, expected, "{operations}, {kind} at {times:?}");
+        }
+    }
+}

@@ -1,0 +1,68 @@
+//! Quotas, sessions that expire, and weaker promises. Each correct server has a broken twin.
+
+use super::evidence::STORE;
+use super::{run, says, server};
+
+const KILL: &str = "kill: { nodes: [n1] }, start: { nodes: [n1] }";
+
+#[test(slow, needs(Kernel, Python))]
+fn a_quota_is_unknown_unless_only_a_fault_brings_it() {
+    let limited = |habits: &str, declared: &str, rate: u32| {
+        let rules = "http: { get: 'GET /get', put: 'GET /put/-/${value}' }";
+        let keys = format!(
+            "nodes: 1\nrate: {rate}/s\nduration: 3s\nswarm: false\nfaults: [kill: {{ every: 1s, lasts: 10ms }}]"
+        );
+        let client = format!("{{ {rules}, refused: [{declared}] }}");
+        run(&server(&format!("limits.py {habits}"), &client, &keys), "--exact")
+    };
+    for declared in ["429", ""] {
+        let ended = limited("quota", declared, 80).code(2);
+        says(&ended, "no requests left");
+        says(&ended, "set a `rate`");
+    }
+    limited("quota", "429", 5).code(0);
+    says(&limited("stuck", "429", 5).code(1), "n1 declined `GET /get`: 429 no requests left");
+    says(&limited("quota fails", "", 80).code(1), "✗ recovery");
+}
+
+#[test(slow, needs(Kernel, Python))]
+fn an_expired_token_is_renewed_or_else_unknown() {
+    let campaign = |habits: &str, step: &str, name: &str| {
+        let client = format!(
+            "{{ http: {{ get: 'GET /get/${{{name}}}', put: 'GET /put/${{{name}}}/${{value}}' }} }}\n  \
+             setup: [{{ {step}, capture: {{ {name}: '(until-\\d+)' }} }}]"
+        );
+        let keys = format!("nodes: 1\nsteps: [{KILL}, wait: 25s]");
+        run(&server(&format!("limits.py expires {habits}"), &client, &keys), "--exact")
+    };
+    let command = "run: /usr/bin/python3 -S limits.py token";
+    campaign("", "request: GET /login", "ticket").code(0);
+    campaign("", command, "token").code(0);
+    says(&campaign("forgets", command, "token").code(1), "lost-write");
+    says(&campaign("", command, "ticket").code(2), "add `login: true`");
+    campaign("", &format!("{command}, login: true"), "ticket").code(0);
+}
+
+#[test(slow, needs(Kernel, Python))]
+fn the_search_outwaits_the_window_after_a_restart() {
+    let campaign = |habit: &str, runs: &str| {
+        let keys = "nodes: 1\nmay_lose: 31s\nfaults: [kill: {}]";
+        let workload = server(&format!("habits.py store flush lazy {habit}"), STORE, keys);
+        run(&workload, &format!("--exact --fail-fast -n {runs}"))
+    };
+    says(&campaign("once", "auto").code(1), "before the next crash, and `may_lose` is 31s");
+    says(&campaign("", "9").code(0), "except that a crash may lose its last 31s");
+}
+
+#[test(slow, needs(Kernel, Python))]
+fn a_window_that_excuses_everything_is_reported() {
+    let campaign = |keys: &str, wait: &str| {
+        let steps = format!("[send: {{ op: put }}, wait: {wait}, {KILL}]");
+        let keys = format!("nodes: 1\nkeys: 1\nsteps: {steps}\n{keys}");
+        run(&server("habits.py store", STORE, &keys), "--exact --deny-warnings")
+    };
+    let keys = "may_lose: 2s\nchecks: [linearizable]";
+    says(&campaign(keys, "1s").code(2), "[durability-untested]");
+    campaign(keys, "3s").code(1);
+    says(&campaign("may_lose: 24h", "3s").code(0), "a crash may lose everything");
+}
