@@ -2,7 +2,7 @@
 
 use super::probe::{ProbeWrites, Prober, Served};
 use super::transport::Transport;
-use super::{boot_faults, election, setup, startup, suite, suspects, template};
+use super::{boot_faults, election, setup, slow_start, startup, suite, suspects, template};
 use crate::process::Arena;
 use crate::process::cluster::context::TICK;
 use crate::process::cluster::nodes::{Disk, Node, log_end};
@@ -109,10 +109,12 @@ async fn set_up(cluster: &mut Cluster) -> Result<Nanos, String> {
             && node.leaders().first().is_none_or(|pid| listeners(*pid).is_empty())
     };
     let serving = usize::from(site.spec.sessions.nodes);
-    while cluster.nodes.iter().take(serving).any(is_silent) && cluster.now() < deadline {
+    let all_listen = |cluster: &Cluster| !cluster.nodes.iter().take(serving).any(is_silent);
+    while !all_listen(cluster) && cluster.now() < deadline {
         template::exited_early(cluster).map_or(Ok(()), Err)?;
         cluster.until(sleep(TICK.into()), |_| false).await?;
     }
+    slow_start::wait(cluster, all_listen).await?;
     setup::run(cluster, server).await.inspect_err(|_| suspects::report(cluster))?;
     if let Some(command) = server.suite() {
         suite::record(cluster, &command).await.inspect_err(|_| suspects::report(cluster))?;
@@ -121,7 +123,7 @@ async fn set_up(cluster: &mut Cluster) -> Result<Nanos, String> {
 }
 
 /// Whether a fault hit the boot. A cluster that does not serve then has failed to recover from it.
-fn is_disturbed(cluster: &Cluster) -> bool {
+pub(super) fn is_disturbed(cluster: &Cluster) -> bool {
     cluster.faults.startup().iter().any(|fault| fault.applied.is_some())
 }
 
@@ -135,21 +137,39 @@ pub async fn probe(
     let mut transport = Transport::new(&cluster.context.site, &cluster.context.launcher);
     let client = ClientWatch { failures: transport.failures.clone(), counts: Cell::new(false) };
     let mut prober = Prober::new(&mut transport, cluster.context.site.spec.sessions, since);
-    let probe = async {
-        if is_first {
-            prober.complete().await?;
-        }
-        prober.serves(earlier).await
-    };
     let is_futile = |cluster: &Cluster| cluster.has_crashed() || client.is_hopeless(cluster);
-    let mut probed = cluster.until(probe, is_futile).await?;
+    let mut listening = 0;
+    let mut probed = loop {
+        let probe = async {
+            if is_first {
+                prober.complete().await?;
+            }
+            prober.serves(earlier).await
+        };
+        let probed = cluster.until(probe, is_futile).await?;
+        if !matches!(probed, Some(Err(_)))
+            || prober.is_locked_out()
+            || !slow_start::may_continue(cluster)
+        {
+            break probed;
+        }
+        // Each node that may have begun to listen during this attempt earns another one.
+        if prober.has_succeeded() {
+            listening = template::listening(cluster);
+        }
+        if !slow_start::wait(cluster, |cluster| template::listening(cluster) > listening).await? {
+            break probed;
+        }
+        listening = template::listening(cluster);
+        prober.restart();
+    };
     if is_first
         && matches!(probed, Some(Ok(_)))
         && let Err(why) = election::first_leader(cluster).await?
     {
         probed = Some(Err(why));
     }
-    let is_locked_out = prober.is_locked_out();
+    let (is_locked_out, is_unavailable) = (prober.is_locked_out(), prober.is_unavailable());
     transport.malformed.take().into_iter().for_each(|reason| cluster.inconclusive(reason));
     let served = match probed {
         Some(Ok(served)) => served,
@@ -168,8 +188,8 @@ pub async fn probe(
                     return Err(failure.to_string());
                 }
             }
-            return not_serving(cluster, &failed.and_then(Result::err).unwrap_or_default())
-                .map_or(Ok(None), Err);
+            let why = failed.and_then(Result::err).unwrap_or_default();
+            return not_serving(cluster, &why, is_unavailable).map_or(Ok(None), Err);
         }
     };
     settle(cluster)?;
@@ -228,13 +248,15 @@ async fn await_ready(cluster: &mut Cluster, group: &Group, since: Nanos) -> Resu
     let is_decided =
         |cluster: &Cluster| late(cluster).is_none() || cluster.nodes.iter().any(exited_early);
     cluster.until(sleep(time.into()), is_decided).await?;
+    slow_start::wait(cluster, is_decided).await?;
     let early = cluster.nodes.iter().find(|node| exited_early(node));
     if let Some((node, crash)) = early.and_then(|node| Some((node.id, node.crashed()?))) {
         let words = crash.telling_line().unwrap_or("it printed nothing");
         return Err(format!("{node} ended before it was ready ({}): {words}", crash.status));
     }
     let (site, launcher) = (cluster.context.site.clone(), cluster.context.launcher.clone());
-    late(cluster).map_or(Ok(()), |node| Err(launcher.not_ready(&symptoms(cluster, &site, node))))
+    let Some(node) = late(cluster) else { return Ok(()) };
+    Err(launcher.not_ready(&symptoms(cluster, &site, node)) + &slow_start::advice(cluster))
 }
 
 /// Waits until further nodes can join: this group listens, and the nodes so far serve a read or have a leader.
@@ -251,6 +273,8 @@ async fn await_service(cluster: &mut Cluster, group: &Group) -> Result<(), Strin
     cluster
         .until(sleep(server.patience.into()), |cluster| cluster.has_crashed() || is_up(cluster))
         .await?;
+    slow_start::wait(cluster, is_up).await?;
+    let began = if cluster.now() > began + server.patience { cluster.now() } else { began };
     let mut served = Err(format!("{last} does not listen, or no node leads"));
     if is_up(cluster) && can_read {
         let (mut transport, mut sessions) =
@@ -266,13 +290,17 @@ async fn await_service(cluster: &mut Cluster, group: &Group) -> Result<(), Strin
             "with `first_boot`, n{} starts only when the nodes before it serve: {why}",
             last.0 + 1
         );
-        not_serving(cluster, &why).unwrap_or(why)
+        not_serving(cluster, &why, false).unwrap_or(why)
     })
 }
 
-fn not_serving(cluster: &mut Cluster, why: &str) -> Option<String> {
+/// `is_unavailable` if the server says so itself, as one does that is still loading.
+fn not_serving(cluster: &mut Cluster, why: &str, is_unavailable: bool) -> Option<String> {
     let (site, launcher) = (cluster.context.site.clone(), cluster.context.launcher.clone());
-    let reason = launcher.not_serving(why, &symptoms(cluster, &site, NodeId(1)))?;
+    let mut reason = launcher.not_serving(why, &symptoms(cluster, &site, NodeId(1)))?;
+    if is_unavailable || slow_start::silent_node(cluster).is_some() {
+        reason += &slow_start::advice(cluster);
+    }
     suspects::report(cluster);
     let ends = site.spec.node_ids().zip(cluster.end_nodes());
     let mut crashes =

@@ -1,5 +1,6 @@
 //! Waits for the election of the user's server, before the faults and after them.
 
+use super::slow_start;
 use crate::process::cluster::context::TICK;
 use crate::process::cluster::state::Cluster;
 use chaos_node::{NodeId, Observation};
@@ -22,6 +23,7 @@ pub(super) async fn first_leader(cluster: &mut Cluster) -> Result<Result<(), Str
             || cluster.nodes.election.as_ref().is_none_or(|it| it.observer.has_leader())
     };
     cluster.until(sleep(server.patience.into()), is_decided).await?;
+    slow_start::wait(cluster, is_decided).await?;
     Ok(match &cluster.nodes.election {
         Some(election) if !election.observer.has_leader() => {
             let why = election.observer.wrong_names().or(election.last_status.clone());

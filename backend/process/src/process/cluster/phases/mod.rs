@@ -2,7 +2,7 @@
 //!
 //! | file | job |
 //! | --- | --- |
-//! | `boot`, `boot_faults` | starts the nodes; injects faults meanwhile |
+//! | `boot`, `boot_faults`, `slow_start` | starts the nodes; injects faults meanwhile; waits for those that listen late |
 //! | `startup`, `health` | waits until services are healthy, before the faults and after them |
 //! | `setup`, `probe` | runs the steps of `setup`; waits until the cluster serves |
 //! | `election` | waits for a leader, before the faults and after them |
@@ -21,6 +21,7 @@ mod main_driver;
 pub(super) mod probe;
 pub(super) mod run;
 mod setup;
+mod slow_start;
 mod startup;
 mod suite;
 mod suspects;

@@ -23,6 +23,7 @@ const MARGIN: u64 = 5;
 /// The time that a write is assumed to take if the probe may send none.
 const UNMEASURED_WRITE: Nanos = Nanos::from_secs(1);
 const UNAUTHORIZED: u16 = 401;
+const UNAVAILABLE: u16 = 503;
 /// The least time for which that status is retried. A server may create its first account after it listens.
 const ACCOUNT_DELAY: Nanos = Nanos::from_secs(5);
 /// Further elements count down from here. Those of clients count up from 1.
@@ -66,6 +67,9 @@ pub(super) struct Prober<'a> {
     unexplained: BTreeMap<NodeId, String>,
     /// Since when all responses have been 401.
     unauthorized: Option<Nanos>,
+    /// That of the last HTTP response.
+    status: Option<u16>,
+    has_succeeded: bool,
 }
 
 impl<'a> Prober<'a> {
@@ -87,9 +91,24 @@ impl<'a> Prober<'a> {
             error: None,
             unexplained: BTreeMap::new(),
             unauthorized: None,
+            status: None,
+            has_succeeded: false,
             sessions,
             transport,
         }
+    }
+
+    /// Gives it the time of a boot again.
+    pub(super) fn restart(&mut self) {
+        self.until = self.now() + self.transport.launcher.software().habits().boot_timeout;
+    }
+
+    pub(super) fn has_succeeded(&self) -> bool {
+        self.has_succeeded
+    }
+
+    pub(super) fn is_unavailable(&self) -> bool {
+        self.status == Some(UNAVAILABLE)
     }
 
     /// Does what a new cluster needs before it can serve, such as joining its nodes.
@@ -104,8 +123,8 @@ impl<'a> Prober<'a> {
     /// The error says why the cluster did not serve.
     pub(super) async fn serves(&mut self, earlier: Option<ProbeWrites>) -> Result<Served, String> {
         let (site, launcher) = (self.transport.site.clone(), self.transport.launcher.clone());
-        let (software, probing) = (launcher.software(), launcher.probing());
-        self.writes = earlier.unwrap_or_default();
+        let probing = launcher.probing();
+        self.writes = earlier.unwrap_or(self.writes);
         self.read().await?;
         // The first `confirm` includes a `submit`, which may be much slower than any read.
         let submits = site.spec.reads.first().is_some_and(|it| it.op.f == SUBMIT.read);
@@ -116,7 +135,7 @@ impl<'a> Prober<'a> {
             self.insist(read).await?;
         }
         // The cluster serves, so the rest has its own time.
-        self.until = self.now() + software.habits().boot_timeout;
+        self.restart();
         self.writes.latency = match probing.write.zip(site.spec.reads.first()) {
             Some(_) if site.spec.starts_empty => UNMEASURED_WRITE,
             Some((probe, read)) if earlier.is_some() && self.has_elements(read) => {
@@ -255,6 +274,7 @@ impl<'a> Prober<'a> {
         let done = self.operation(planned).await;
         if done.kind == EventType::Ok {
             self.unexplained.clear();
+            self.has_succeeded = true;
         }
         done
     }
@@ -320,6 +340,7 @@ impl<'a> Prober<'a> {
             Attempt::Elapsed => {}
             _ => self.error = None,
         }
+        self.status = self.transport.status.or(self.status);
         let is_unauthorized = self.transport.status.take() == Some(UNAUTHORIZED);
         self.unauthorized = match attempt {
             // The deadline of an operation may cut its last attempt short.

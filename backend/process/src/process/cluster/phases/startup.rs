@@ -1,5 +1,6 @@
 //! Starts services in the order of their dependencies, and records their baseline once they have settled.
 
+use super::slow_start;
 use crate::container::{Check, Condition};
 use crate::process::cluster::nodes::{Node, STEADY};
 use crate::process::cluster::services::inspect::{
@@ -85,9 +86,16 @@ fn start_more(cluster: &mut Cluster) -> Result<bool, String> {
     for (node, why) in late {
         let startup = service(node).lifecycle.check.as_ref().map(Check::startup);
         let allowed = timeout.max(startup.unwrap_or_default());
+        // A service that opens its first port late has that time from then on.
+        let is_starting =
+            service(node).baseline.ports.is_empty() || now <= service(node).changed + allowed;
         if loops && now > HOPELESS.1 {
             return Err(format!("{} did not start: {why}", node.id));
-        } else if now > service(node).first_started + allowed + cluster.context.site.spec.observe {
+        } else if now > service(node).first_started + allowed + cluster.context.site.spec.observe
+            && !(is_starting
+                && !service(node).lifecycle.is_job
+                && slow_start::may_continue(cluster))
+        {
             return Err(format!(
                 "{} was not healthy within {allowed}: {why}; if it needs longer, raise `patience`",
                 node.id

@@ -1,5 +1,6 @@
 //! Runs the test commands that come before and after the faults, and waits until the nodes are ready for them.
 
+use super::slow_start;
 use crate::process::cluster::commands::Finished;
 use crate::process::cluster::context::TICK;
 use crate::process::cluster::nodes::Node;
@@ -42,12 +43,17 @@ pub(super) async fn await_setup(cluster: &mut Cluster, since: Nanos) -> Result<(
     }
     let timeout = cluster.context.launcher.software().habits().boot_timeout;
     let deadline = if is_required { since + timeout } else { cluster.now() + OPTIONAL_SETUP };
-    while !(cluster.context.assertions.is_set_up()
-        || (is_local && listening(cluster) == cluster.nodes.len()))
-    {
+    let is_set_up = |cluster: &Cluster| {
+        cluster.context.assertions.is_set_up()
+            || (is_local && listening(cluster) == cluster.nodes.len())
+    };
+    while !is_set_up(cluster) {
         if let Some(reason) = exited_early(cluster) {
             return Err(reason);
         } else if cluster.now() > deadline && is_required {
+            if slow_start::wait(cluster, is_set_up).await? {
+                break;
+            }
             return Err(format!(
                 "no node sent `setup_complete` within {timeout}: raise `patience`, or name a log line in `ready`"
             ));

@@ -1,0 +1,53 @@
+//! In virtual time, a boot waits beyond `patience` for nodes that run but do not listen yet.
+//!
+//! A node that listens and does not serve is more likely described wrongly, so it gets no such time.
+
+use super::boot::is_disturbed;
+use super::template::listens;
+use crate::process::cluster::state::Cluster;
+use chaos_node::NodeId;
+use chaos_plan::plan::Overtime;
+use chaos_plan::quantities::span;
+use chaos_run::driver::Pace;
+use tokio::time::sleep;
+
+/// Follows a wait that has timed out, and lasts until `patience` after the last node began to listen. Returns `is_done`.
+pub(super) async fn wait(
+    cluster: &mut Cluster,
+    is_done: impl Fn(&Cluster) -> bool,
+) -> Result<bool, String> {
+    let timeout = cluster.context.launcher.software().habits().boot_timeout;
+    let mut deadline = cluster.now() + timeout;
+    let is_over = |cluster: &Cluster| cluster.has_crashed() || is_done(cluster);
+    while may_continue(cluster) && !is_over(cluster) && cluster.now() < deadline {
+        if silent_node(cluster).is_some() {
+            deadline = cluster.now() + timeout;
+        }
+        cluster.until(sleep(Pace::Poll.pause(cluster.now()).into()), |_| false).await?;
+    }
+    Ok(is_done(cluster))
+}
+
+/// A boot that a fault has hit continues as a run, which has its own overtime.
+pub(super) fn may_continue(cluster: &Cluster) -> bool {
+    cluster.context.site.world.is_deterministic()
+        && cluster.now() < Overtime::LIMIT
+        && !is_disturbed(cluster)
+}
+
+/// The end of a sentence about a boot of the user's server that has timed out.
+pub(super) fn advice(cluster: &Cluster) -> String {
+    match (&cluster.context.site.spec.target.server, silent_node(cluster)) {
+        (None, _) => String::new(),
+        (_, None) => "; if it only needs longer to start, raise `patience`".to_owned(),
+        (_, Some(node)) => format!(
+            "; {node} listens on no TCP port after {}: if it needs longer, raise `patience`",
+            span(cluster.now())
+        ),
+    }
+}
+
+pub(super) fn silent_node(cluster: &Cluster) -> Option<NodeId> {
+    let mut running = cluster.nodes.iter().filter(|node| node.starts() > 0 && !node.is_over());
+    running.find(|node| !listens(node)).map(|node| node.id)
+}
