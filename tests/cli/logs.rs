@@ -1,6 +1,6 @@
 //! Logs as evidence, from programs that buffer or decorate them.
 
-use crate::cli_support::Home;
+use crate::cli_support::{Ended, Home};
 use std::fs;
 use std::process::Command;
 
@@ -83,15 +83,39 @@ fn each_runtime_flushes_its_lines_and_sees_no_terminal() {
     }
 }
 
-#[test(slow, needs(Kernel))]
-fn a_program_that_cannot_be_flushed_is_named() {
-    for (key, code) in [("", 0), (", terminal: true", 1)] {
-        let home = Home::with(&format!(
-            "target: {{ run: 'echo elected; env -i sh node', leader: elected, steps_down: never{key} }}\nnodes: 1\nfaults: []\n\
-             invariants: [{{ name: humble, never_logged: in term 1 }}]"
-        ));
-        home.write("node", BUFFERED);
-        let ended = home.uncached("run w.yaml --exact --no-shrink", &[]).code(code);
-        assert_eq!(ended.out.contains("warning[log-buffered]"), code == 0, "{ended}");
+#[test(slow, needs(Kernel, Python))]
+fn a_program_that_cannot_be_flushed_is_named_and_tried_with_a_terminal() {
+    let reopens = format!("{PYTHON} /dev/stdout");
+    for node in ["env -i sh node", &reopens] {
+        for (key, term, code) in [("", 1, 1), ("", 2, 0), (", terminal: true", 2, 0)] {
+            let ended = forbidding(&format!("in term {term}"), node, key, &["--exact"]).code(code);
+            let is_named = ended.out.contains("warning[log-buffered]");
+            assert!(code == 1 || is_named == key.is_empty(), "{ended}");
+        }
     }
+}
+
+#[test(slow, needs(Namespaces, Python))]
+fn the_settings_of_chaos_put_no_error_into_a_log() {
+    let (node, flags) = (format!("{PYTHON} /dev/stdout"), ["--data-dir", "my data"]);
+    forbidding("ERROR", &node, "", &flags).code(0);
+    forbidding("in term 1", &node, "", &flags).code(1);
+    forbidding("Traceback", &format!("{PYTHON} /dev/null >&-"), "", &[]).code(0);
+}
+
+const PYTHON: &str = "/usr/bin/python3 -S node.py";
+
+/// The node logs `in term 1`, and then that it leads.
+fn forbidding(pattern: &str, node: &str, key: &str, flags: &[&str]) -> Ended {
+    let home = Home::with(&format!(
+        "target: {{ run: '{node}', leader: elected, steps_down: never, patience: 60s{key} }}\nnodes: 1\nfaults: []\n\
+         duration: 500ms\ninvariants: [{{ name: humble, never_logged: {pattern} }}]"
+    ));
+    home.write("node", &format!("echo elected; {BUFFERED}"));
+    home.write(
+        "node.py",
+        "import sys, time\nlog = open(sys.argv[1], 'a')\nprint('in term 1', file=log)\nprint('elected', file=sys.stderr)\ntime.sleep(999)",
+    );
+    fs::create_dir(home.path().join("my data")).unwrap();
+    home.uncached("run w.yaml --seed 1 --no-shrink", flags)
 }

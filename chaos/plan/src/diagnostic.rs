@@ -395,7 +395,7 @@ diagnostics! {
     => ("some runs recovered after their deadline while other programs or runs took the CPUs"),
     fix: "Stop other programs, run fewer clusters at once with `-j`, or use `--exact`";
 
-    /// A program is linked statically or has cleared its variables, so chaos could not make it flush each line.
+    /// A program is linked statically, has cleared its variables or has opened `/dev/stdout`, so chaos could not make it flush each line.
     Warning "log-buffered" LogBuffered { program: String }
     => ("`{program}` may keep its output in a buffer, where `never_logged` does not see it"),
     fix: "Add `terminal: true` to the target, or `terminal: false` if it flushes by itself";

@@ -64,6 +64,8 @@ pub enum Purpose {
     ValueSize,
     /// A burst of work follows the run.
     Throughput,
+    /// The standard output of nodes is a terminal.
+    Terminal,
     FewerFaults,
     AnotherSchedule,
     /// The run in which a failure was found, before it was shrunk.

@@ -7,6 +7,7 @@
 //! | How long may its values be? | [`values`] |
 //! | Is a cluster that stopped serving late, or stuck? | `drill` |
 //! | Is it as fast as before the faults? | `throughput` |
+//! | Does a buffer hide a forbidden line? | `terminal` |
 //! | Was it late only because the machine stalled? | `stall` |
 //! | Which faults does a failure need? | [`needs`] |
 //! | Is it a finding that the workload accepts? | `acceptance` |
@@ -37,6 +38,7 @@ pub mod needs;
 mod rate;
 mod spent;
 mod stall;
+mod terminal;
 #[cfg(test)]
 mod tests;
 mod throughput;

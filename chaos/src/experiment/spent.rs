@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 #[serde(rename_all = "kebab-case")]
 pub enum Probe {
     Throughput,
+    Terminal,
     Drill {
         victims: Vec<NodeSpec>,
         silence: Option<Silence>,

@@ -47,6 +47,7 @@ pub async fn examine(lab: Lab, run: Case, claim: Option<Claim>) -> Examined {
             accepted,
         );
     }
+    super::terminal::probe(&lab, &case).await;
     diagnostics.extend(super::throughput::compare(&lab, &case).await);
     for (purpose, trial) in lab.kept() {
         let trial = match purpose {

@@ -1,11 +1,13 @@
 /* Preloaded into nodes whose log is evidence. It needs no particular C library, so it also loads in containers. */
 
+#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
 #pragma weak stdout
 #pragma weak setvbuf
+#pragma weak fcntl
 #pragma weak lseek
 #pragma weak strncmp
 
@@ -22,8 +24,8 @@ static int flush_python(const char *event, void *arguments, void *data)
 
 __attribute__((constructor)) static void flush_each_line(void)
 {
-	/* Output into a file is data, and keeps its buffer. */
-	if (!setvbuf || lseek(STDOUT_FILENO, 0, SEEK_CUR) >= 0)
+	/* Output into a file is data, and keeps its buffer. A closed output has no stream. */
+	if (!setvbuf || fcntl(STDOUT_FILENO, F_GETFD) < 0 || lseek(STDOUT_FILENO, 0, SEEK_CUR) >= 0)
 		return;
 	setvbuf(stdout, NULL, _IOLBF, 0);
 	if (PySys_AddAuditHook)

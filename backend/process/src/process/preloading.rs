@@ -23,6 +23,11 @@ pub(super) fn install(
     Ok(visible.join(PRELOADED).join(name))
 }
 
+/// Whether a variable can name this path. The dynamic linker splits its list at these characters, and knows no escape.
+pub(super) fn can_name(path: &Path) -> bool {
+    !path.to_string_lossy().contains([' ', ':'])
+}
+
 pub(super) fn preload(env: &mut BTreeMap<String, String>, library: &Path) {
     add_word(env, "LD_PRELOAD", &library.to_string_lossy());
     add_word(env, "ASAN_OPTIONS", "verify_asan_link_order=0");

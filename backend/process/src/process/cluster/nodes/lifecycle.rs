@@ -49,7 +49,7 @@ pub fn launch(context: &mut Context, node: &mut Node, now: Nanos) -> Result<Nano
     let (commands, delay) = launched.map_err(|error| format!("cannot prepare {id}: {error}"))?;
     for mut command in commands {
         command.intercepted = disk::intercepts_syncs(&site.spec);
-        command.has_terminal = line_buffering::needs_terminal(&site.spec, id);
+        command.has_terminal = line_buffering::needs_terminal(&site, id);
         let failed = |error| format!("cannot start {id} ({}): {error}", command.program.display());
         let mut process = site.arena.spawn(id, &command).map_err(failed)?;
         if let Some(syncs) = process.take_syncs() {

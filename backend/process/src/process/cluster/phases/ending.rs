@@ -5,6 +5,7 @@ use super::main_driver::{self, MainDriver};
 use super::{election, health, suite, template};
 use crate::process::cluster::nodes::Node;
 use crate::process::cluster::state::Cluster;
+use crate::process::cluster::traffic;
 use crate::process::{Recording, line_buffering};
 use chaos_node::NodeId;
 use chaos_plan::diagnostic::Diagnostic;
@@ -32,9 +33,11 @@ pub(super) async fn last_tasks(
             Task::Suite(_) => RunStatus::Awaiting(Stage::Suite),
             Task::Interrupt | Task::Run(_) => RunStatus::Commands,
         };
-        cluster.overtime.status.set(Some(status));
-        if let Some(host) = &mut host {
-            host.show(status);
+        if status != RunStatus::Commands || plan.template.is_some() {
+            cluster.overtime.status.set(Some(status));
+            if let Some(host) = &mut host {
+                host.show(status);
+            }
         }
         match task {
             Task::Interrupt => template::interrupt(cluster).await?,
@@ -61,7 +64,7 @@ pub(super) async fn last_tasks(
             cluster.warn_of_sidecars(node, "exited");
         }
     }
-    crate::process::cluster::traffic::note_bystanders(&mut cluster.context, plan);
+    traffic::note_bystanders(&mut cluster.context, plan);
     if !plan.target.is_clientless() && cluster.traffic.is_absent(&cluster.context, &cluster.nodes) {
         cluster.diagnose(Diagnostic::NodesUnconnected { nodes: plan.nodes });
     }
@@ -76,12 +79,12 @@ pub(super) async fn last_tasks(
 
 /// The other patterns of a log fail loudly if its lines do not arrive.
 fn report_buffers(cluster: &mut Cluster) {
-    let spec = &cluster.context.site.spec;
+    let (site, spec) = (&cluster.context.site, &cluster.context.site.spec);
     if !spec.never_logged.is_empty()
         && spec.target.server.as_ref().is_some_and(|server| server.terminal.is_none())
     {
         let piped =
-            cluster.nodes.iter().filter(|node| !line_buffering::needs_terminal(spec, node.id));
+            cluster.nodes.iter().filter(|node| !line_buffering::needs_terminal(site, node.id));
         let program = piped.flat_map(Node::processes).find_map(line_buffering::unflushed);
         if let Some(program) = program {
             cluster.diagnose(Diagnostic::LogBuffered { program });
