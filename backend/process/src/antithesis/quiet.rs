@@ -2,6 +2,8 @@
 //!
 //! An assertion alone does not show that: a check may evaluate one, and then poll for ever for a server that never recovers.
 //! SDKs report only the first evaluation of an assertion, so a repeated check is finished by the request of the next one.
+//! A check that shares its assertions with the load reports none at all. It differs from a program that only renews its
+//! period, because it lets the faults resume.
 
 use chaos_node::Nanos;
 use chaos_plan::facts::notes::AssertionKind;
@@ -13,6 +15,8 @@ pub struct QuietRequests {
     pub until: Nanos,
     /// It begins with the first request after the setup.
     check: Option<Check>,
+    /// Whether the node evaluated an `always` before its check began.
+    has_earlier_assertion: bool,
 }
 
 #[derive(Clone, Copy, Default)]
@@ -44,8 +48,9 @@ pub enum Unfinished {
 
 impl QuietRequests {
     pub fn request(&mut self, now: Nanos, until: Nanos) {
+        let is_next_round = self.has_earlier_assertion && self.until < now;
         self.until = self.until.max(until);
-        let has_assertion = self.check.is_some_and(|check| check.has_assertion);
+        let has_assertion = self.check.is_some_and(|check| check.has_assertion || is_next_round);
         self.check = Some(Check {
             last_request: now,
             is_repeated: has_assertion,
@@ -55,10 +60,13 @@ impl QuietRequests {
     }
 
     pub fn evaluated(&mut self, kind: AssertionKind, holds: bool) {
-        if let Some(check) = &mut self.check {
-            check.has_assertion |= holds || kind != AssertionKind::Sometimes;
-            check.has_always |=
-                matches!(kind, AssertionKind::Always | AssertionKind::AlwaysOrUnreachable);
+        let is_always = matches!(kind, AssertionKind::Always | AssertionKind::AlwaysOrUnreachable);
+        match &mut self.check {
+            Some(check) => {
+                check.has_assertion |= holds || kind != AssertionKind::Sometimes;
+                check.has_always |= is_always;
+            }
+            None => self.has_earlier_assertion |= is_always,
         }
     }
 
@@ -129,6 +137,19 @@ mod tests {
         assert_eq!(decide(&[(1, 5, &[Reachable])]), [Some(NoExit), Some(NoAlways)]);
         assert_eq!(decide(&[(1, 5, &[Always, Reachable])]), [Some(NoExit), None]);
         assert_eq!(decide(&[(1, 999, &[]), (2, 3, &[Always])]), [Some(InPeriod); 2]);
+    }
+
+    #[test]
+    fn a_check_that_shares_its_assertion_is_finished_by_the_next_round() {
+        for (first_end, expected) in [(60, None), (95, Some(NoAssertion))] {
+            let (mut requests, at) = (QuietRequests::default(), Nanos::from_secs);
+            requests.evaluated(Always, true);
+            requests.request(at(55), at(first_end));
+            let wait = Wait { began: at(50), now: at(100), expects_exit: false };
+            assert_eq!(requests.unfinished(wait), Some(NoAssertion));
+            requests.request(at(90), at(95));
+            assert_eq!(requests.unfinished(wait), expected);
+        }
     }
 
     #[test]

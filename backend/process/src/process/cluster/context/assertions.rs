@@ -90,9 +90,7 @@ impl Assertions {
         };
         if let Some(hit) = &hit {
             *self.evaluations.entry(node).or_default() += 1;
-            self.requests
-                .entry(node)
-                .and_modify(|requests| requests.evaluated(assertion.kind, hit.holds));
+            self.requests.entry(node).or_default().evaluated(assertion.kind, hit.holds);
         }
         let (message, kind) = (assertion.message.clone(), assertion.kind);
         (self.declared.len() <= MOST).then_some(())?;

@@ -61,7 +61,7 @@ pub(super) async fn begin(cluster: &mut Cluster, plan: &Plan) -> Result<Vec<Main
 }
 
 fn requests(cluster: &Cluster, node: NodeId) -> Option<&QuietRequests> {
-    cluster.context.assertions.requests.get(&node)
+    cluster.context.assertions.requests.get(&node).filter(|requests| requests.until > Nanos::ZERO)
 }
 
 /// Without a template, only its request shows that a container has a check.
