@@ -85,7 +85,7 @@ fn call(kind: Kind, rng: &mut Rng, last: &mut u64) -> Call {
         (Kind::KeyValue, 6..8) => ("append", new),
         (Kind::KeyValue, 8) => ("cas", Value::list([old, new])),
         (Kind::KeyValue, _) => ("delete", Value::Nil),
-        (_, 0..5) => ("read", Value::Nil),
+        (_, number) if number < 5 => ("read", Value::Nil),
         (Kind::Counter, _) => ("add", Value::Int(1 + rng.below(2) as i64)),
         (Kind::Set, 5) => ("remove", old),
         (Kind::Set, _) => ("add", new),

@@ -6,6 +6,7 @@
 
 mod cluster;
 mod elections;
+mod promises;
 mod server;
 
 use crate::harness::{self, Tier};
@@ -91,6 +92,9 @@ pub(crate) fn trials(arguments: &Arguments) -> Vec<Trial> {
     }
     trials.push(harness::trial(arguments, "matrix::elections", Tier::Quick, &[], || {
         Ok(elections::hold()?)
+    }));
+    trials.push(harness::trial(arguments, "matrix::promises", Tier::Quick, &[], || {
+        Ok(promises::hold()?)
     }));
     trials
 }

@@ -21,7 +21,13 @@ pub(super) enum Behaviour {
     ConvergesLate,
     /// Its data is not in the nodes' directories.
     StoresElsewhere,
+    /// It saves its state five times a second.
+    WritesBehind,
 
+    /// Likewise, but only until its first restart.
+    StopsSaving,
+    /// From the first restart on, it acknowledges writes and drops them.
+    DropsWrites,
     /// It loses everything at a restart.
     Forgets,
     /// It acknowledges one write, and does not apply it.
@@ -51,6 +57,8 @@ pub(super) struct Server {
     store: Store,
     /// The state when clients began, or that of n2.
     other: Store,
+    saved: Store,
+    next_save: Nanos,
     restarted: Option<Nanos>,
     requests: u64,
     /// The writes that changed the state since clients began, and the number of the one that a defect hits.
@@ -75,6 +83,8 @@ impl Server {
             lease,
             store: Store::default(),
             other: Store::default(),
+            saved: Store::default(),
+            next_save: Nanos::ZERO,
             restarted: None,
             requests: 0,
             writes: None,
@@ -91,11 +101,21 @@ impl Server {
     }
 
     pub(super) fn restart(&mut self, now: Nanos) {
+        self.save(now);
         let is_first = self.restarted.replace(now).is_none();
         match self.behaviour {
             Behaviour::Forgets => self.wipe(),
+            Behaviour::WritesBehind | Behaviour::StopsSaving => self.store = self.saved.clone(),
             Behaviour::SplitBrain if is_first => self.other = self.store.clone(),
             _ => {}
+        }
+    }
+
+    fn save(&mut self, now: Nanos) {
+        let saves = self.behaviour == Behaviour::WritesBehind
+            || (self.behaviour == Behaviour::StopsSaving && self.restarted.is_none());
+        if saves && now >= self.next_save {
+            (self.saved, self.next_save) = (self.store.clone(), now + Nanos::from_millis(200));
         }
     }
 
@@ -121,6 +141,7 @@ impl Server {
     }
 
     pub(super) fn execute(&mut self, now: Nanos, node: NodeId, op: &Op) -> Reply {
+        self.save(now);
         let reads = self.api.operation(&op.f).unwrap().reads;
         let is_main = self
             .api
@@ -137,6 +158,9 @@ impl Server {
         match self.behaviour {
             Behaviour::NeverJoins if node == NodeId(3) => Reply::Redirect(None),
             Behaviour::Stuck if has_restarted && is_main => refusal(),
+            Behaviour::DropsWrites if has_restarted && is_main => {
+                Reply::Ok(self.store.clone().apply(name, now, op))
+            }
             Behaviour::RefusesNeedlessly if !reads && Rng::new(self.requests).below(7) == 0 => {
                 refusal()
             }
