@@ -79,7 +79,7 @@ pub(super) struct File {
     pub(super) default_faults: Option<DefaultFaults>,
     /// A script instead of random faults: what happens step by step, and what must be seen. With a
     /// script there are no other clients unless `clients` is set, and `duration` is a limit: 120s by
-    /// default.
+    /// default, or a minute more than all waits.
     pub(super) steps: Option<Spanned<Steps>>,
     /// Whether each seed samples which faults are on, their frequency and duration, and how late
     /// messages get (swarm testing): true by default. It also samples some of the target's settings that

@@ -22,6 +22,7 @@ use std::sync::Arc;
 /// The most operations that clients may start in a run.
 pub const MOST_OPERATIONS: u64 = 1_000_000;
 
+const MAX_DURATION: Nanos = Nanos::from_secs(24 * 3600);
 /// How long nodes that answer with what they have themselves may differ after the last fault.
 const TIME_TO_AGREE: Nanos = Nanos::from_secs(2);
 
@@ -90,9 +91,12 @@ impl Loader<'_> {
         nodes: u16,
     ) -> Result<Workload, Diagnostic> {
         let (document, profile, scripted) = (self.document, profile(&subject), raw.steps.is_some());
-        let duration = self.duration(raw.duration.clone(), scripted)?;
+        let mut duration = self.duration(raw.duration.clone(), scripted)?;
         let checks = checks::properties(self.document, &raw, &profile, &target)?;
         let (faults, script) = self.faults(&mut raw, (&target, &subject), nodes, duration)?;
+        if scripted && raw.duration.is_none() {
+            duration = duration.max(script::waits(&script).min(MAX_DURATION) + duration / 2);
+        }
         let clients = self.clients(&raw, &target, &sizes, scripted)?;
         let every = self.every(&raw, duration * u64::from(clients != [0]))?;
         let (keys, hot) = self.keys(raw.keys.clone(), raw.hot_keys.take(), &target, &checks)?;
@@ -427,7 +431,7 @@ impl Loader<'_> {
         written: Option<Spanned<Time>>,
         scripted: bool,
     ) -> Result<Nanos, Diagnostic> {
-        let range = Nanos::from_millis(100)..=Nanos::from_secs(24 * 3600);
+        let range = Nanos::from_millis(100)..=MAX_DURATION;
         match written {
             None if scripted => Ok(Nanos::from_secs(120)),
             None => Ok(self.defaults.duration),

@@ -285,7 +285,12 @@ impl Progress {
                 .wanted
                 .or(self.estimate)
                 .map(|wanted| format!(", {} left", clock(left(wanted).ceil() as u64)));
-            parts.push(format!("{rate:.1}/s{}", left.unwrap_or_default()));
+            let pace = if rate < 1.0 {
+                format!("{:.1} s per run", 1.0 / rate)
+            } else {
+                format!("{rate:.1}/s")
+            };
+            parts.push(pace + &left.unwrap_or_default());
         }
         parts.extend(self.trial());
         parts.extend(self.running(elapsed));

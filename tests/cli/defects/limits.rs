@@ -1,7 +1,7 @@
-//! Quotas, sessions that expire, and weaker promises. Each correct server has a broken twin.
+//! Quotas, sessions that expire, slow starts and weaker promises. Each correct server has a broken twin.
 
 use super::evidence::STORE;
-use super::{run, says, server};
+use super::{RESTART, TCP, run, says, server};
 
 const KILL: &str = "kill: { nodes: [n1] }, start: { nodes: [n1] }";
 
@@ -65,4 +65,38 @@ fn a_window_that_excuses_everything_is_reported() {
     says(&campaign(keys, "1s").code(2), "[durability-untested]");
     campaign(keys, "3s").code(1);
     says(&campaign("may_lose: 24h", "3s").code(0), "a crash may lose everything");
+}
+
+#[test(slow, needs(Kernel, Python))]
+fn a_slow_start_is_waited_for_in_virtual_time() {
+    let campaign = |delay: u32, program: &str, key: &str| {
+        let workload = server(&format!("store.py {program}"), TCP, RESTART)
+            .replace("exec", &format!("sleep {delay}; echo up; exec"))
+            .replace("patience: 60s", key);
+        run(&workload, "--exact")
+    };
+    for (delay, key) in [(15, ""), (120, ""), (120, "ready: up")] {
+        campaign(delay, "correct", key).code(0);
+    }
+    says(&campaign(15, "forgets", "").code(1), "lost-write");
+    says(&campaign(9999, "correct", "").code(2), "if it needs longer, raise `patience`");
+}
+
+#[test(slow, needs(Kernel, Python))]
+fn a_script_may_wait_for_longer_than_the_default_duration() {
+    let keys = "nodes: 1\nsteps: [repeat: { times: 2, steps: [wait: 70s] }]";
+    run(&server("store.py correct", TCP, keys), "--exact").code(0);
+}
+
+#[test(slow, needs(Kernel, Python))]
+fn an_error_from_before_the_last_success_makes_no_suspect() {
+    let campaign = |log: &str| {
+        let rules = "{ http: { get: 'GET /get', put: 'GET /put/-/${value}' } }";
+        let keys = format!("nodes: 1\nrecovery: 2s\nsteps: [send: {{ op: put }}, {KILL}]");
+        let workload = server("limits.py stuck fails", rules, &keys);
+        run(&workload.replace("exec", &format!("{log}; exec")), "--exact").code(1)
+    };
+    let early = campaign("test -e $CHAOS_DATA/used || echo ERROR no table");
+    assert!(!early.out.contains("suspect-nodes"), "{early}");
+    says(&campaign("echo ERROR no table"), "suspect-nodes");
 }

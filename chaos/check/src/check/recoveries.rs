@@ -95,8 +95,17 @@ fn last_work(execution: &Execution, since: Nanos) -> Option<Nanos> {
 }
 
 /// The verdict on a drain that has a deadline. Work that was done in overtime is not lost, but late.
-pub(super) fn in_time(verdict: Verdict, plan: &Plan, execution: &Recorded) -> Verdict {
+pub(super) fn in_time(mut verdict: Verdict, plan: &Plan, execution: &Recorded) -> Verdict {
     let overdue = Note::overdue(execution).find(|(_, stage)| *stage == Stage::Drain);
+    if let (Verdict::Invalid(evidence), Some((due, _))) = (&mut verdict, overdue)
+        && evidence.time > Some(due)
+    {
+        evidence.summary += &format!(
+            ". `recovery` allows {} without progress, and chaos waited {} more to distinguish lost work from late work",
+            plan.recovery,
+            span(execution.phases.end.saturating_sub(due))
+        );
+    }
     let (Verdict::Valid, Some((due, _)), Some(healed)) =
         (&verdict, overdue, execution.phases.healed)
     else {

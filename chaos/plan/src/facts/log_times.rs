@@ -27,6 +27,11 @@ impl LogTimes {
         }
     }
 
+    pub fn lines_since(&self, time: Nanos) -> usize {
+        let recent = self.0.iter().rev().take_while(|(micros, _)| *micros >= time.0 / 1_000);
+        recent.map(|(_, lines)| lines).sum()
+    }
+
     /// Forgets the times that none of the last `lines` needs.
     pub fn keep_last(&mut self, lines: usize) {
         self.0.drain(..self.0.len().saturating_sub(lines));

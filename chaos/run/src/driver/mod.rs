@@ -488,6 +488,7 @@ impl<'a> Driver<'a> {
         // A drill may have killed the leader.
         let election = self.wait(self.disturbed + self.plan.time_to_recover());
         let commands = [CommandKind::Eventually, CommandKind::Finally].map(Task::Run);
+        let suite = self.plan.template.as_ref().and_then(|all| all.of_kind(CommandKind::Suite));
         [Task::Interrupt]
             .into_iter()
             .chain(needs_health.then_some(Task::AwaitHealth(deadline)))
@@ -496,7 +497,7 @@ impl<'a> Driver<'a> {
                     .then_some(Task::AwaitElection(election)),
             )
             .chain(commands)
-            .chain([Task::Suite(deadline)])
+            .chain(suite.map(|_| Task::Suite(deadline)))
             .collect()
     }
 

@@ -77,6 +77,24 @@ pub(super) fn sources(parts: &[Part]) -> Vec<&Source> {
     all
 }
 
+/// The longest time for which its steps can wait or watch, without those that end at an event.
+pub(super) fn waits(parts: &[Part]) -> Nanos {
+    let time = |part: &Part| match part {
+        Part::Step(step) => match step.act {
+            Act::Wait { time } => time.0,
+            Act::NoLeader { during } | Act::SameTerm { during } | Act::NoCommit { during } => {
+                during.0
+            }
+            _ => 0,
+        },
+        Part::Wait { most, .. } => most.0,
+        Part::Repeat { times, parts } => waits(parts).0.saturating_mul((*times).into()),
+        Part::Maybe { parts, .. } => waits(parts).0,
+        Part::Inject { .. } | Part::Send { .. } | Part::Submit { .. } => 0,
+    };
+    Nanos(parts.iter().map(time).fold(0, u64::saturating_add))
+}
+
 pub(super) fn has_faults(parts: &[Part]) -> bool {
     parts.iter().any(|part| match part {
         Part::Inject { .. } => true,

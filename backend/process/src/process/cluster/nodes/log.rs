@@ -66,6 +66,11 @@ impl Log {
         }
     }
 
+    /// How many of its last lines may have been printed at this time or later.
+    pub fn lines_since(&self, time: Nanos) -> usize {
+        self.times.as_ref().map_or(usize::MAX, |times| times.lines_since(time))
+    }
+
     /// At most so many of its last bytes.
     pub fn end(&self, most: usize) -> String {
         String::from_utf8_lossy(&self.bytes[self.bytes.len().saturating_sub(most)..]).into_owned()

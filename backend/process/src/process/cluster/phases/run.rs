@@ -41,6 +41,7 @@ struct Run<'a, 'p> {
     next_status: Nanos,
     /// How often the program of the reader has hung in a row.
     hangs: u32,
+    last_success: Nanos,
     /// That of the last attempt which did not time out.
     refusal: Option<(NodeId, Refusal)>,
     /// Why the program of the reader keeps failing although all nodes listen. The cluster is then not to blame.
@@ -121,7 +122,7 @@ pub async fn run<'p>(
         Some(host) => Some(Checkpoints::new(*host)?),
         None => None,
     };
-    Run {
+    let last_success = Run {
         cluster,
         driver,
         checkpoints,
@@ -134,12 +135,13 @@ pub async fn run<'p>(
         next_look: Nanos::ZERO,
         next_status: Nanos::ZERO,
         hangs: 0,
+        last_success: Nanos::ZERO,
         refusal: None,
         broken_reader: None,
     }
     .drive()
     .await?;
-    suspects::report_if_down(cluster, driver);
+    suspects::report_if_down(cluster, driver, last_success);
     let tasks = driver.last_tasks();
     // With a deadline, these have no overtime. A last command needs a cluster that has had its whole time.
     let waits = |task: &Task| matches!(task, Task::AwaitHealth(_) | Task::AwaitElection(_));
@@ -203,7 +205,8 @@ async fn connect(
 }
 
 impl Run<'_, '_> {
-    async fn drive(mut self) -> Result<(), String> {
+    /// Returns the time of the last success of a client.
+    async fn drive(mut self) -> Result<Nanos, String> {
         self.record_baseline().await?;
         let Cluster { context, nodes, lag, .. } = self.cluster;
         lag.reset(context, nodes);
@@ -218,7 +221,7 @@ impl Run<'_, '_> {
         if self.hangs > 0 {
             self.cluster.record(NodeId(1), Note::ClientHung(self.hangs));
         }
-        self.broken_reader.take().map_or(Ok(()), |(diagnostic, reason)| {
+        self.broken_reader.take().map_or(Ok(self.last_success), |(diagnostic, reason)| {
             self.cluster.diagnose(diagnostic);
             Err(reason)
         })
@@ -411,10 +414,13 @@ impl Run<'_, '_> {
     }
 
     fn pass(&mut self, event: Event<'_>) -> Result<(), String> {
+        let now = self.cluster.now();
         if let Event::Attempt { client, attempt } = &event {
             self.cluster.traffic.attempted(*client, attempt);
+            if matches!(attempt, Attempt::Answered(Reply::Ok(_))) {
+                self.last_success = now;
+            }
         }
-        let now = self.cluster.now();
         self.tell_driver(now, |run| run.driver.on(now, event))
     }
 

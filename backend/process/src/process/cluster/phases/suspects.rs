@@ -3,6 +3,7 @@
 use super::template::listens;
 use crate::process::cluster::nodes::Node;
 use crate::process::cluster::state::Cluster;
+use chaos_node::Nanos;
 use chaos_plan::crash_reports::{STILL_RUNNING, first_error, without_colours};
 use chaos_plan::diagnostic::Diagnostic;
 use chaos_run::driver::Driver;
@@ -12,13 +13,19 @@ const LINES: usize = 2;
 
 /// Records each node that has exited, does not listen, or has an error near the end of its log.
 pub(super) fn report(cluster: &mut Cluster) {
+    report_since(cluster, Nanos::ZERO);
+}
+
+/// An error from before the last success has not kept the cluster from serving.
+fn report_since(cluster: &mut Cluster, last_success: Nanos) {
     let target = &cluster.context.site.spec.target;
     // Nodes that chaos has ended show nothing.
     if target.server.is_none() || cluster.nodes.iter().all(Node::is_killed) {
         return;
     }
     let names = target.names();
-    let describe = |node: &Node| Some(format!("{} {}", names.of(node.id), symptom(node)?));
+    let describe =
+        |node: &Node| Some(format!("{} {}", names.of(node.id), symptom(node, last_success)?));
     let nodes: Vec<_> = cluster.nodes.iter().filter_map(describe).collect();
     if !nodes.is_empty() {
         cluster.diagnose(Diagnostic::SuspectNodes { nodes });
@@ -26,24 +33,24 @@ pub(super) fn report(cluster: &mut Cluster) {
 }
 
 /// The same after the faults. A crash or an earlier violation is a finding that names its node.
-pub(super) fn report_if_down(cluster: &mut Cluster, driver: &Driver<'_>) {
+pub(super) fn report_if_down(cluster: &mut Cluster, driver: &Driver<'_>, last_success: Nanos) {
     if driver.has_not_recovered() && !cluster.has_crashed() && !cluster.overtime.is_cancelled() {
-        report(cluster);
+        report_since(cluster, last_success);
     }
 }
 
-fn symptom(node: &Node) -> Option<String> {
+fn symptom(node: &Node, last_success: Nanos) -> Option<String> {
     let (service, log) = (node.service.as_ref(), node.last_words());
     if node.starts() == 0 || service.is_some_and(|service| service.is_done) {
         return None;
     }
     // The output of a step of `setup` is in the reason already.
     let of_setup = format!("[{}]", super::setup::COMMAND);
-    let lines: Vec<_> = log
-        .lines()
-        .filter(|line| !line.trim().is_empty() && !line.starts_with(&of_setup))
-        .collect();
-    let error = lines.iter().rposition(|line| first_error(line, &[]).is_some());
+    let counts = |line: &&str| !line.trim().is_empty() && !line.starts_with(&of_setup);
+    let lines: Vec<_> = log.lines().filter(counts).collect();
+    let recent = log.lines().rev().take(node.output.lines_since(last_success)).filter(counts);
+    let older = lines.len() - recent.count();
+    let error = (older..lines.len()).rfind(|index| first_error(lines[*index], &[]).is_some());
     let is_worker = service.is_some_and(|service| service.baseline.ports.is_empty());
     let state = match node.crashed() {
         Some(crash) if crash.status != STILL_RUNNING => format!("exited ({})", crash.status),
@@ -54,8 +61,10 @@ fn symptom(node: &Node) -> Option<String> {
     let tail = lines.len().saturating_sub(LINES);
     let shown = error.filter(|error| *error < tail).into_iter().chain(tail..lines.len());
     let quote = |index: usize| format!("`{}`", without_colours(lines[index]).trim());
-    Some(match lines[..] {
+    let mut quotes = Vec::from_iter(shown.map(quote));
+    quotes.dedup();
+    Some(match quotes[..] {
         [] => format!("{state}, and printed nothing"),
-        _ => format!("{state}: {}", Vec::from_iter(shown.map(quote)).join(", ")),
+        _ => format!("{state}: {}", quotes.join(", ")),
     })
 }
