@@ -2,6 +2,10 @@
 //!
 //! A *gap* begins at a branch that was never taken, or at a function that nothing calls directly. It has the lines that
 //! it leads to. Its size counts for more if faults or load could open it, and for less if it looks like an unused feature.
+//!
+//! The heaviest gap is listed, and the others are weighed again without its lines. Weighing each in full would take quadratic
+//! time where many lead to the same code, so in each round a block counts for only [`MAX_SHARERS`] of them. The size that is
+//! reported is exact.
 
 use crate::summary::{CoveredFile, LineState};
 use crate::unit::{Reach, Unit};
@@ -9,6 +13,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
 
 const MAX_GAPS: usize = 10;
+const MAX_SHARERS: u8 = 8;
 /// How much each sign changes the weight of a gap.
 const FACTOR: usize = 4;
 /// Parts of the names that programs give to their handling of faults and of growth.
@@ -56,30 +61,41 @@ struct Graph<'a> {
 /// The first block of a gap, and the block that ran before it.
 type Start = (usize, Option<usize>);
 
-pub(crate) fn ranked<'a>(
-    units: impl Iterator<Item = &'a (Unit, Vec<Reach>)>,
+pub(crate) fn ranked(
+    units: &[(Unit, Vec<Reach>)],
     files: &BTreeMap<String, CoveredFile>,
 ) -> Vec<Gap> {
-    let graphs: Vec<_> = units.map(|(unit, reach)| Graph::new(unit, reach, files)).collect();
-    let (mut queue, mut listed, mut gaps) = (BinaryHeap::new(), BTreeSet::new(), Vec::new());
+    let graphs: Vec<_> = units.iter().map(|(unit, reach)| Graph::new(unit, reach, files)).collect();
+    // Each start has its weight, and the round in which it was weighed. Live ones are the first to get shared code.
+    let mut queue = BinaryHeap::new();
     for (index, graph) in graphs.iter().enumerate() {
-        queue.extend(graph.starts().into_iter().map(|start| (usize::MAX, Reverse((index, start)))));
+        for start in graph.starts() {
+            let weight = usize::MAX - usize::from(!graph.is_live(start));
+            queue.push((weight, Reverse((index, start)), None));
+        }
     }
-    let mut branches = BTreeSet::new();
+    let unvisited = |index: usize| vec![0; graphs[index].unit.blocks.len()];
+    let (mut listed, mut branches, mut visits) =
+        (BTreeSet::new(), BTreeSet::new(), BTreeMap::new());
+    let mut gaps = Vec::new();
     // Listing a gap can only make others lighter, so an old weight is an upper bound.
     while gaps.len() < MAX_GAPS
-        && let Some((bound @ 1.., Reverse((index, start)))) = queue.pop()
+        && let Some((1.., Reverse((index, start)), round)) = queue.pop()
     {
-        let blocks = graphs[index].behind(start.0, &listed);
-        // The cases of one switch are mostly unused commands, so further ones count for less.
-        let is_repeated = start.1.is_some() && branches.contains(&(index, start.1));
-        let weight = graphs[index].weight(start, &blocks) / if is_repeated { FACTOR } else { 1 };
-        if weight < bound {
-            queue.push((weight, Reverse((index, start))));
-        } else {
+        let graph = &graphs[index];
+        if round == Some(gaps.len()) {
+            let blocks = graph.behind(start.0, &listed, &mut unvisited(index));
+            gaps.extend(graph.describe(start, &blocks));
+            listed.extend(blocks.iter().filter_map(|block| graph.missed[*block]));
             branches.insert((index, start.1));
-            gaps.extend(graphs[index].describe(start, &blocks));
-            listed.extend(blocks.iter().filter_map(|block| graphs[index].missed[*block]));
+            visits.clear();
+        } else {
+            let visits = visits.entry(index).or_insert_with(|| unvisited(index));
+            let blocks = graph.behind(start.0, &listed, visits);
+            // The cases of one switch are mostly unused commands, so further ones count for less.
+            let is_repeated = start.1.is_some() && branches.contains(&(index, start.1));
+            let weight = graph.weight(start, &blocks) / if is_repeated { FACTOR } else { 1 };
+            queue.push((weight, Reverse((index, start)), Some(gaps.len())));
         }
     }
     gaps
@@ -124,12 +140,18 @@ impl<'a> Graph<'a> {
         all
     }
 
-    /// One block for each line behind this one that never ran and is in no listed gap, the nearest first.
-    fn behind(&self, first: usize, listed: &BTreeSet<Line<'_>>) -> Vec<usize> {
+    /// One block for each line behind this one that never ran and is in no listed gap, the nearest first. It stops at
+    /// blocks that have had enough visits.
+    fn behind(&self, first: usize, listed: &BTreeSet<Line<'_>>, visits: &mut [u8]) -> Vec<usize> {
         let (mut queue, mut seen, mut lines, mut found) =
             (vec![first], BTreeSet::from([first]), BTreeSet::new(), Vec::new());
         let mut next = 0;
         while let Some(&index) = queue.get(next) {
+            next += 1;
+            if visits[index] == MAX_SHARERS {
+                continue;
+            }
+            visits[index] += 1;
             let block = &self.unit.blocks[index];
             if self.missed[index].is_some_and(|line| !listed.contains(&line))
                 && lines.insert(block.line)
@@ -143,20 +165,22 @@ impl<'a> Graph<'a> {
                     .chain(&block.calls)
                     .filter(|other| !self.has_run(**other) && seen.insert(**other)),
             );
-            next += 1;
         }
         found
     }
 
-    fn weight(&self, (_, before): Start, blocks: &[usize]) -> usize {
+    /// A condition that only a first start has passed is mostly a flag.
+    fn is_live(&self, (_, before): Start) -> bool {
+        before
+            .map(|block| self.reach[block])
+            .is_some_and(|reach| reach.has(Reach::SERVING) || !reach.has(Reach::CALM))
+    }
+
+    fn weight(&self, start: Start, blocks: &[usize]) -> usize {
         let weight = |block: &usize| {
             if self.handles_faults[self.unit.blocks[*block].function] { FACTOR } else { 1 }
         };
-        // A condition that only a first start has passed is mostly a flag.
-        let is_live = before
-            .map(|block| self.reach[block])
-            .is_some_and(|reach| reach.has(Reach::SERVING) || !reach.has(Reach::CALM));
-        blocks.iter().map(weight).sum::<usize>() * if is_live { FACTOR } else { 1 }
+        blocks.iter().map(weight).sum::<usize>() * if self.is_live(start) { FACTOR } else { 1 }
     }
 
     fn describe(&self, (_, before): Start, blocks: &[usize]) -> Option<Gap> {
@@ -198,5 +222,51 @@ impl<'a> Graph<'a> {
             condition,
             calls,
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::unit::{Block, Source};
+
+    const SIZE: usize = 100;
+
+    /// A function of `SIZE` lines, and `SIZE` functions of one line that call it. Only the last has a name of recovery.
+    fn handlers() -> ([(Unit, Vec<Reach>); 1], BTreeMap<String, CoveredFile>) {
+        let mut unit = Unit::default();
+        unit.sources.push(Source { path: "x".into(), text: None });
+        unit.functions.push("decode".into());
+        for (index, line) in (0..2 * SIZE).zip(1..) {
+            let mut block = Block { line: Some((0, line)), ..Block::default() };
+            if index >= SIZE {
+                (block.function, block.calls) = (unit.functions.len(), vec![0]);
+                unit.functions.push(if index + 1 < 2 * SIZE { "handle" } else { "repair" }.into());
+            } else if index + 1 < SIZE {
+                block.next.push(index + 1);
+            }
+            unit.blocks.push(block);
+        }
+        let lines = (1..).take(2 * SIZE).map(|line| (line, LineState::Never)).collect();
+        let files = BTreeMap::from([("x".into(), CoveredFile { text: None, lines })]);
+        ([(unit, vec![Reach::default(); 2 * SIZE])], files)
+    }
+
+    #[test]
+    fn shared_code_is_listed_once_and_in_full() {
+        let (units, files) = handlers();
+        let gaps = ranked(&units, &files);
+        let sizes = Vec::from_iter(gaps.iter().map(|gap| gap.lines));
+        assert_eq!(sizes, [101, 1, 1, 1, 1, 1, 1, 1, 1, 1]);
+        assert_eq!(gaps[1].function, "repair");
+    }
+
+    #[test]
+    fn a_round_visits_shared_code_a_bounded_number_of_times() {
+        let ([(unit, reach)], files) = handlers();
+        let (graph, mut visits) = (Graph::new(&unit, &reach, &files), vec![0; 2 * SIZE]);
+        let visit = |(first, _): Start| graph.behind(first, &BTreeSet::new(), &mut visits).len();
+        let steps: usize = graph.starts().into_iter().map(visit).sum();
+        assert_eq!(steps, SIZE + usize::from(MAX_SHARERS) * SIZE);
     }
 }

@@ -73,7 +73,7 @@ impl Coverage {
             }
         }
         Ok(Some(Coverage {
-            gaps: gaps::ranked(stored.units.values(), &files),
+            gaps: gaps::ranked(&Vec::from_iter(stored.units.into_values()), &files),
             files,
             skipped: stored.skipped,
         }))
