@@ -7,7 +7,8 @@ use serde::Serialize;
 
 /// The totals, and what could not be recorded.
 pub(super) fn sentences(coverage: &Coverage) -> Vec<String> {
-    let CoverageReport { lines, never, after_fault, skipped, .. } = CoverageReport::of(coverage);
+    let CoverageReport { lines, never, after_fault, skipped, omitted, .. } =
+        CoverageReport::of(coverage);
     let mut all = Vec::new();
     if lines > 0 {
         let files = count(coverage.files.len() as u64, "file");
@@ -33,6 +34,7 @@ pub(super) fn sentences(coverage: &Coverage) -> Vec<String> {
              `--coverage=NAME` selects the sources whose path contains NAME, also those of a dependency"
         ));
     }
+    all.extend(omitted.iter().map(|phrase| format!("chaos did not record {phrase}")));
     all
 }
 
@@ -58,6 +60,8 @@ pub(super) struct CoverageReport {
     after_fault: u64,
     /// The programs without line tables for your code.
     skipped: Vec<String>,
+    /// The other code that chaos did not record, as text for people.
+    omitted: Vec<String>,
     /// The largest parts that never ran. Those that faults could reach come first.
     gaps: Vec<GapReport>,
 }
@@ -90,6 +94,14 @@ impl CoverageReport {
             coverage.skipped.iter().cloned().collect(),
             coverage.gaps.iter().cloned().map(report).collect(),
         );
-        CoverageReport { lines: never + after_fault + ran, never, after_fault, skipped, gaps }
+        let omitted = coverage.omitted.iter().cloned().collect();
+        CoverageReport {
+            lines: never + after_fault + ran,
+            never,
+            after_fault,
+            skipped,
+            omitted,
+            gaps,
+        }
     }
 }

@@ -1,13 +1,14 @@
 //! The coverage of a campaign while it runs.
 
-use crate::native::{self, Site};
-use crate::unit::{Reach, Source, Unit};
+use crate::checkout::Checkout;
+use crate::native::{self, Program, Site};
+use crate::unit::{Reach, Unit};
 use crate::{Selection, python, store};
 use chaos_node::fnv1a;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
-use std::{env, fs, io};
+use std::{fs, io};
 
 /// Smaller programs of the system are tools such as `sh`, which nobody wants covered.
 const LARGEST_TOOL: u64 = 3 << 20;
@@ -29,6 +30,9 @@ struct State {
     has_python: bool,
     /// The programs without lines, until they are saved.
     skipped: BTreeSet<String>,
+    /// The other code that is not recorded, until it is saved.
+    omitted: BTreeSet<String>,
+    checkout: Checkout,
 }
 
 #[derive(Debug)]
@@ -77,26 +81,21 @@ impl Collector {
             return *known;
         }
         let name = path.file_name()?.to_string_lossy();
-        let is_python = name.trim_start_matches("lib").starts_with("python");
-        state.has_python |= is_python;
-        // Interpreters and their modules often keep their line tables.
-        let is_foreign = is_python
-            || (self.selection.is_default()
-                && !self.selection.has(&path.to_string_lossy())
-                && name.contains(".so"));
+        state.has_python |= is_python(&name);
+        let (is_foreign, here) = (self.is_foreign(path), &state.checkout.directory);
         let is_runtime = self.selection.is_default()
             && RUNTIMES.contains(
                 &name.split(|letter: char| letter == '.' || letter.is_ascii_digit()).next()?,
             )
-            && !env::current_dir()
-                .is_ok_and(|here| here.parent().is_some() && file.starts_with(here));
+            && !(here.parent().is_some() && file.starts_with(here));
         let read =
             if is_foreign || is_runtime { None } else { native::read(&file, &self.selection) };
-        let unit = read.filter(|(_, sites)| !sites.is_empty()).map(|(mut unit, sites)| {
+        let unit = read.and_then(|Program { mut unit, sites, omitted }| {
+            state.omitted.extend(omitted);
             for source in &mut unit.sources {
-                find_text(source, root, &file);
+                state.checkout.resolve(source, root, &file);
             }
-            state.add(&unit, sites)
+            (!sites.is_empty()).then(|| state.add(&unit, sites))
         });
         let is_tool = ["/usr/bin", "/usr/sbin", "/bin", "/sbin"]
             .iter()
@@ -109,6 +108,30 @@ impl Collector {
         unit
     }
 
+    /// Interpreters and their modules often keep their line tables.
+    fn is_foreign(&self, path: &Path) -> bool {
+        let name = path.file_name().unwrap_or_default().to_string_lossy();
+        is_python(&name)
+            || (self.selection.is_default()
+                && !self.selection.has(&path.to_string_lossy())
+                && name.contains(".so"))
+    }
+
+    /// Notes that a node executes one of these files, which have this path in their images, and that it is unknown which.
+    pub fn ambiguous(&self, files: &[PathBuf], path: &Path) {
+        if !self.is_foreign(path) && files.iter().any(|file| native::has_line_tables(file)) {
+            self.omit(format!(
+                "`{}`, because images have different programs of that path and size",
+                path.display()
+            ));
+        }
+    }
+
+    /// Notes code that is not recorded. The phrase completes "chaos did not record".
+    pub fn omit(&self, phrase: String) {
+        self.state().omitted.insert(phrase);
+    }
+
     /// The unit of a [file of Python](python::unit).
     pub fn script(&self, description: &[u8]) -> Option<usize> {
         let (hash, state) = (fnv1a(description), &mut *self.state());
@@ -116,7 +139,7 @@ impl Collector {
             return *known;
         }
         let unit = python::unit(&String::from_utf8_lossy(description)).map(|mut unit| {
-            find_text(&mut unit.sources[0], Path::new("/"), Path::new(""));
+            state.checkout.resolve(&mut unit.sources[0], Path::new("/"), Path::new(""));
             state.add(&unit, Vec::new())
         });
         state.scripts.insert(hash, unit);
@@ -172,12 +195,11 @@ impl Collector {
             store::write(folder, &format!("{:016x}.{earlier}.hits", known.id), &hits)?;
             (known.json, known.has_changed) = (None, false);
         }
-        while let Some(name) = state.skipped.pop_first() {
-            store::write(
-                folder,
-                &format!("{:016x}.skipped", fnv1a(name.as_bytes())),
-                name.as_bytes(),
-            )?;
+        for (kind, texts) in [("skipped", &mut state.skipped), ("omitted", &mut state.omitted)] {
+            while let Some(text) = texts.pop_first() {
+                let name = format!("{:016x}.{kind}", fnv1a(text.as_bytes()));
+                store::write(folder, &name, text.as_bytes())?;
+            }
         }
         Ok(())
     }
@@ -200,44 +222,32 @@ impl State {
             .filter_map(|(block, index)| Some((block.line?.1.into(), index)))
             .collect();
         let reach = vec![Reach::default(); unit.blocks.len()];
-        self.units.push(Known { id, json: Some(json), sites, lines, reach, has_changed: false });
+        // It is saved even if none of it ever runs.
+        self.units.push(Known { id, json: Some(json), sites, lines, reach, has_changed: true });
         self.units.len() - 1
     }
 }
 
-/// Reads a source, and names it from the working directory if it is there. A program from a container or from another
-/// machine names the place of its build, so the longest end of that path counts. A bare name counts only for the project's own program.
-fn find_text(source: &mut Source, root: &Path, program: &Path) {
-    let read = |file: &Path| {
-        file.is_file()
-            .then(|| fs::read(file).ok())?
-            .map(|bytes| String::from_utf8_lossy(&bytes).into_owned())
-    };
-    let path = PathBuf::from(&source.path);
-    if source.text.is_none()
-        && let Ok(inside) = path.strip_prefix("/")
-    {
-        source.text = read(&root.join(inside));
-    }
-    let here = env::current_dir().unwrap_or_default();
-    let trusts_name = source.text.is_some() || root != Path::new("/") || program.starts_with(&here);
-    let parts = Vec::from_iter(path.strip_prefix(here).or(path.strip_prefix("/")).unwrap_or(&path));
-    for end in (0..parts.len().saturating_sub(usize::from(!trusts_name)))
-        .map(|skipped| PathBuf::from_iter(&parts[skipped..]))
-    {
-        if let Some(text) = read(&end)
-            && source.text.as_ref().is_none_or(|known| *known == text)
-        {
-            *source = Source { path: end.to_string_lossy().into_owned(), text: Some(text) };
-            return;
-        }
-    }
+fn is_python(program: &str) -> bool {
+    program.trim_start_matches("lib").starts_with("python")
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::{Coverage, LineState};
+
+    #[test]
+    fn a_unit_without_hits_and_what_is_omitted_are_saved() {
+        let (folder, collector) =
+            (tempfile::tempdir().unwrap(), Collector::new(Selection::default()));
+        collector.script(b"/x.py\0<module>\t1\0a\n").unwrap();
+        collector.omit("threads".to_owned());
+        collector.save(folder.path(), 0).unwrap();
+        let coverage = Coverage::read(folder.path()).unwrap().unwrap();
+        assert_eq!(coverage.count(LineState::Never), 1);
+        assert_eq!(Vec::from_iter(coverage.omitted), ["threads"]);
+    }
 
     #[test]
     fn shards_and_resumed_campaigns_add_up() {

@@ -5,7 +5,8 @@
 
 #![allow(missing_docs, reason = "only `chaos-cli` and its backend use it")]
 
-#[allow(clippy::disallowed_methods, reason = "an edge: it reads programs and sources")]
+#[allow(clippy::disallowed_methods, reason = "an edge: it reads sources")]
+mod checkout;
 mod collector;
 mod gaps;
 #[allow(clippy::disallowed_methods, reason = "an edge: it reads programs")]

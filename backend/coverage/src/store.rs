@@ -1,7 +1,8 @@
 //! The folder `coverage` of a campaign.
 //!
 //! `ID.json` is a unit, and `ID.N.hits` has a byte for each of its blocks, from the process that continued after N runs.
-//! `ID.skipped` names a program without lines. So the folders of shards and of resumed campaigns simply add up.
+//! `ID.skipped` names a program without lines, and `ID.omitted` other code that is not recorded. So the folders of shards and
+//! of resumed campaigns simply add up.
 
 use crate::unit::{Reach, Unit};
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,6 +16,7 @@ pub const FOLDER: &str = "coverage";
 pub(crate) struct Stored {
     pub units: BTreeMap<String, (Unit, Vec<Reach>)>,
     pub skipped: BTreeSet<String>,
+    pub omitted: BTreeSet<String>,
 }
 
 /// A reader never sees half of it.
@@ -57,6 +59,7 @@ pub(crate) fn read(campaign: &Path) -> io::Result<Option<Stored>> {
                 stored.units.insert(id.to_owned(), (unit, reach));
             }
             Some((_, "skipped")) => _ = stored.skipped.insert(fs::read_to_string(file)?),
+            Some((_, "omitted")) => _ = stored.omitted.insert(fs::read_to_string(file)?),
             _ => {}
         }
     }

@@ -5,10 +5,12 @@ use chaos_backend_process::image::{Digest, Store};
 use chaos_backend_process::process::Ids;
 use chaos_property::Execution;
 use std::collections::BTreeMap;
+use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 const NO_UNIT: u64 = u64::MAX;
+const UNTRACED_THREADS: &str = "the lines of Python in threads that `threading` did not start, such as those of a C library. That needs Python 3.12";
 
 /// The coverage of one machine and its forks.
 #[derive(Clone, Debug)]
@@ -51,8 +53,12 @@ impl Covering {
         roots.retain(|root| {
             root.join(inside).symlink_metadata().is_ok_and(|file| file.len() == size)
         });
-        let content = |root: &PathBuf| std::fs::read(root.join(inside)).ok();
-        roots.windows(2).all(|pair| content(&pair[0]) == content(&pair[1])).then(|| roots.pop())?
+        let files = Vec::from_iter(roots.iter().map(|root| root.join(inside)));
+        if files.windows(2).any(|pair| fs::read(&pair[0]).ok() != fs::read(&pair[1]).ok()) {
+            self.collector.ambiguous(&files, path);
+            return None;
+        }
+        roots.pop()
     }
 
     /// Adds the records of a finished run.
@@ -89,7 +95,10 @@ impl Covering {
     ) -> Option<Hit> {
         let (kind, rest) = message.split_first()?;
         let (key, rest) = rest.split_at(rest.iter().position(|byte| *byte == b' ')? + 1);
-        if *kind == b'F' {
+        if *kind == b'T' {
+            self.collector.omit(UNTRACED_THREADS.to_owned());
+        }
+        if matches!(kind, b'F' | b'T') {
             scripts.insert(key, self.collector.script(rest)?);
             return None;
         }

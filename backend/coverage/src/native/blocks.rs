@@ -14,10 +14,18 @@ struct Graph {
     /// From a block to an address.
     jumps: Vec<(usize, u64)>,
     calls: Vec<(usize, u64)>,
+    undecodable: Vec<String>,
+}
+
+pub(super) struct Cut {
+    pub blocks: Vec<Block>,
+    pub sites: Vec<Site>,
+    /// The names of the functions that got no blocks.
+    pub undecodable: Vec<String>,
 }
 
 /// The functions are in the order of their addresses.
-pub(super) fn of(elf: &object::File<'_>, functions: &[Function]) -> (Vec<Block>, Vec<Site>) {
+pub(super) fn of(elf: &object::File<'_>, functions: &[Function]) -> Cut {
     let mut graph = Graph::default();
     for (index, function) in functions.iter().enumerate() {
         let (start, end) = (function.addresses.start, function.addresses.end);
@@ -29,14 +37,14 @@ pub(super) fn of(elf: &object::File<'_>, functions: &[Function]) -> (Vec<Block>,
             graph.add(index, function, bytes, offset);
         }
     }
-    let Graph { mut blocks, sites, addresses, jumps, calls } = graph;
+    let Graph { mut blocks, sites, addresses, jumps, calls, undecodable } = graph;
     for (from, to) in jumps {
         blocks[from].next.extend(addresses.binary_search(&to));
     }
     for (from, to) in calls {
         blocks[from].calls.extend(addresses.binary_search(&to));
     }
-    (blocks, sites)
+    Cut { blocks, sites, undecodable }
 }
 
 impl Graph {
@@ -46,6 +54,7 @@ impl Graph {
             Decoder::with_ip(64, bytes, start, DecoderOptions::NONE).into_iter().collect();
         // A breakpoint inside an instruction would change the program.
         if code.iter().any(Instruction::is_invalid) {
+            self.undecodable.push(function.name.clone());
             return;
         }
         let targets: BTreeSet<_> = code.iter().map(Instruction::near_branch_target).collect();

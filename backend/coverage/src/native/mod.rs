@@ -6,6 +6,7 @@ mod go;
 
 use crate::Selection;
 use crate::unit::{Source, Unit};
+use gobin::GoBinary;
 use object::{Architecture, Object, ReadCache};
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -20,63 +21,107 @@ pub(crate) struct Site {
     pub byte: u8,
 }
 
+/// The index of a source, and a line of it.
+type Line = (usize, u32);
+
+/// The user's code in a program or library.
+pub(crate) struct Program {
+    pub unit: Unit,
+    /// One for each block.
+    pub sites: Vec<Site>,
+    /// The parts of it that the unit lacks, as phrases.
+    pub omitted: Vec<String>,
+}
+
 /// A function with some of the user's lines.
 struct Function {
     name: String,
     addresses: Range<u64>,
     /// Those lines, in the order of their addresses.
-    rows: Vec<(Range<u64>, (usize, u32))>,
+    rows: Vec<(Range<u64>, Line)>,
 }
 
 /// Numbers the user's source files.
-#[derive(Default)]
-struct Sources {
+struct Sources<'a> {
+    is_own: &'a dyn Fn(&str) -> bool,
     own: Vec<Source>,
     indexes: BTreeMap<String, Option<usize>>,
 }
 
-impl Sources {
-    fn index(&mut self, path: &str, is_own: impl FnOnce(&str) -> bool) -> Option<usize> {
+impl<'a> Sources<'a> {
+    fn new(is_own: &'a dyn Fn(&str) -> bool) -> Sources<'a> {
+        Sources { is_own, own: Vec::new(), indexes: BTreeMap::new() }
+    }
+
+    fn index(&mut self, path: &str) -> Option<usize> {
         if let Some(known) = self.indexes.get(path) {
             return *known;
         }
         let normal = normalized(path);
         if normal != path {
-            let index = self.index(&normal, is_own);
+            let index = self.index(&normal);
             self.indexes.insert(path.to_owned(), index);
             return index;
         }
         // Assembly may have data between its instructions.
         let is_assembly =
             Path::new(path).extension().is_some_and(|end| end.eq_ignore_ascii_case("s"));
-        let index = (!is_assembly && is_own(path)).then_some(self.own.len());
+        let index = (!is_assembly && (self.is_own)(path)).then_some(self.own.len());
         self.own.extend(index.map(|_| Source { path: path.to_owned(), text: None }));
         self.indexes.insert(path.to_owned(), index);
         index
     }
 }
 
-/// The unit, with a site for each block. None if the file has no line tables.
-pub(crate) fn read(path: &Path, selection: &Selection) -> Option<(Unit, Vec<Site>)> {
-    let cache = ReadCache::new(File::open(path).ok()?);
-    let headers = object::File::parse(&cache).ok()?;
-    let has = |name| headers.section_by_name(name).is_some();
-    let is_go = has(".go.buildinfo") || has(".gopclntab");
-    if headers.architecture() != Architecture::X86_64 || !(is_go || has(".debug_line")) {
+fn is_go<'data>(elf: &impl Object<'data>) -> bool {
+    [".go.buildinfo", ".gopclntab"].iter().any(|name| elf.section_by_name(name).is_some())
+}
+
+/// Reads only the headers of the file.
+pub(crate) fn has_line_tables(path: &Path) -> bool {
+    let Ok(cache) = File::open(path).map(ReadCache::new) else { return false };
+    object::File::parse(&cache).is_ok_and(|elf| {
+        elf.architecture() == Architecture::X86_64
+            && (is_go(&elf) || elf.section_by_name(".debug_line").is_some())
+    })
+}
+
+/// None if the file has no line tables, or damaged ones.
+pub(crate) fn read(path: &Path, selection: &Selection) -> Option<Program> {
+    if !has_line_tables(path) {
         return None;
     }
-    let (bytes, mut sources) = (fs::read(path).ok()?, Sources::default());
+    let (bytes, name) = (fs::read(path).ok()?, path.file_name()?.to_string_lossy());
     let elf = object::File::parse(&*bytes).ok()?;
-    let mut functions = match is_go {
-        true => go::functions(&bytes, selection, &mut sources)?,
-        false => dwarf::functions(path, &elf, selection, &mut sources)?,
+    let go = if is_go(&elf) { Some(GoBinary::parse(&bytes)?) } else { None };
+    let layout = if selection.is_default() { go.as_ref().and_then(go::Layout::of) } else { None };
+    let is_own =
+        |path: &str| selection.has(path) && layout.as_ref().is_none_or(|go| go.is_own(path));
+    let (mut sources, mut omitted) = (Sources::new(&is_own), Vec::new());
+    let from_dwarf = dwarf::functions(path, &elf, &mut sources);
+    let mut functions = match &go {
+        None => from_dwarf?,
+        Some(go) => {
+            let has_dwarf = from_dwarf.is_some() && elf.section_by_name(".debug_line").is_some();
+            if !has_dwarf && layout.as_ref().is_some_and(|layout| layout.uses_cgo(go)) {
+                omitted.push(format!("the C code of `{name}`, which has no debug info"));
+            }
+            let mut all = go::functions(go, &mut sources)?;
+            all.extend(from_dwarf.unwrap_or_default());
+            all
+        }
     };
     functions.retain(|function| !function.rows.is_empty());
     functions.sort_by_key(|function| function.addresses.start);
     functions.dedup_by(|next, last| next.addresses.start < last.addresses.end);
-    let (blocks, sites) = blocks::of(&elf, &functions);
+    let blocks::Cut { blocks, sites, undecodable } = blocks::of(&elf, &functions);
+    if let Some(first) = undecodable.first() {
+        omitted.push(format!(
+            "the functions of `{name}` with unknown instructions, such as `{first}`"
+        ));
+    }
     let functions = functions.into_iter().map(|function| function.name).collect();
-    Some((Unit { sources: sources.own, functions, blocks }, sites))
+    Some(Program { unit: Unit { sources: sources.own, functions, blocks }, sites, omitted })
 }
 
 /// Without `directory/..`, so that a header has one name however it is included.
@@ -95,9 +140,9 @@ fn normalized(path: &str) -> String {
 mod tests {
     #[test]
     fn a_header_is_one_source_however_it_is_included() {
-        let mut sources = super::Sources::default();
-        let indexes = ["/x/a/../h.h", "/x/b/../h.h", "/x/./h.h", "../h.h"]
-            .map(|path| sources.index(path, |_| true));
+        let mut sources = super::Sources::new(&|_| true);
+        let indexes =
+            ["/x/a/../h.h", "/x/b/../h.h", "/x/./h.h", "../h.h"].map(|path| sources.index(path));
         assert_eq!(indexes, [0, 0, 0, 1].map(Some));
     }
 }
