@@ -1,6 +1,7 @@
 """Reports the lines that a program executes to the kernel of an exact run, which keeps them when it is killed.
 
-`F` describes a file. `1` and `2` are the first and the second execution of a line: startup code has no second.
+`F` describes a file, and so does `T` if only the threads of `threading` are recorded. `1` and `2` are the first and the second
+execution of a line: startup code has no second.
 """
 
 from __future__ import annotations
@@ -14,11 +15,16 @@ from types import CodeType, FrameType
 KERNEL = 0x7FFFFFF0
 RULES = os.environ["CHAOS_PYTHON_FILES"].split("\n")
 SELECTS = RULES[0].startswith("+")
+# In bytes of bytecode. For each line event, CPython 3.12 and 3.13 search the line table from its start, which is quadratic in a
+# long module or function. Instruction events need no line.
+LONG_CODE = 10_000
 # Tests may replace them.
 write, open_file, absolute = os.write, open, os.path.abspath
 
 keys: dict[str, int | None] = {}
 counts: dict[tuple[str, int], int] = {}
+# The line of each instruction of long code, by its `id`: hashing it would read all of it.
+instruction_lines: dict[int, list[int | None]] = {}
 
 
 def send(message: bytes) -> None:
@@ -52,7 +58,7 @@ def describe(module: CodeType) -> int | None:
             description = b"\0".join([os.fsencode(path), "\n".join(functions(module)).encode(), file.read()])
     except (OSError, TypeError, ValueError):
         return None
-    send(b"F%d %s" % (hash(description), description))
+    send(b"%s%d %s" % (b"F" if sys.version_info >= (3, 12) else b"T", hash(description), description))
     return hash(description)
 
 
@@ -82,10 +88,29 @@ def trace(frame: FrameType, event: str, _: object) -> object:
 
 
 if sys.version_info >= (3, 12):
-    TOOL, DISABLE = 4, sys.monitoring.DISABLE
+    TOOL, DISABLE, EVENTS = 4, sys.monitoring.DISABLE, sys.monitoring.events
+
+    def started(code: CodeType, _: int) -> object:
+        if key_of(code) is None:
+            return DISABLE
+        is_long = len(code.co_code) > LONG_CODE
+        if is_long:
+            instruction_lines[id(code)] = [line for start, end, line in code.co_lines() for _ in range(start, end, 2)]
+        sys.monitoring.set_local_events(TOOL, code, EVENTS.INSTRUCTION if is_long else EVENTS.LINE)
+        return DISABLE
+
+    def stepped(code: CodeType, offset: int) -> object:
+        lines, index = instruction_lines[id(code)], offset // 2
+        line = lines[index]
+        if not line or (line == lines[index - 1] and (code.co_filename, line) in counts):
+            return DISABLE
+        return executed(code, line) or DISABLE
+
     sys.monitoring.use_tool_id(TOOL, "chaos")
-    sys.monitoring.register_callback(TOOL, sys.monitoring.events.LINE, lambda code, line: executed(code, line) or DISABLE)
-    sys.monitoring.set_events(TOOL, sys.monitoring.events.LINE)
+    sys.monitoring.register_callback(TOOL, EVENTS.PY_START, started)
+    sys.monitoring.register_callback(TOOL, EVENTS.LINE, lambda code, line: executed(code, line) or DISABLE)
+    sys.monitoring.register_callback(TOOL, EVENTS.INSTRUCTION, stepped)
+    sys.monitoring.set_events(TOOL, EVENTS.PY_START)
 else:
     threading.settrace(trace)  # type: ignore[arg-type]
     sys.settrace(trace)  # type: ignore[arg-type]
