@@ -1,4 +1,4 @@
-//! `--coverage`. The programs mark the lines that run, and those that never do.
+//! `--coverage`. The programs mark the lines that run, those that never do, and those that are absent from the report.
 
 use crate::cli_support::Home;
 use std::fs;
@@ -9,13 +9,48 @@ fn lcov(home: &Home, campaign: &Path) -> String {
     home.chaos(&["export", campaign.to_str().unwrap(), "--as", "lcov"]).code(0).out
 }
 
+fn compile(home: &Home, build: &str) {
+    let status = Command::new("sh").args(["-c", build]).current_dir(home.path()).status();
+    assert!(status.unwrap().success());
+}
+
+/// The tracefile has exactly these files, and agrees with their marks.
+fn assert_marks(lcov: &str, files: &[(&str, &str)]) {
+    assert_eq!(lcov.matches("SF:").count(), files.len(), "{lcov}");
+    for (file, source) in files {
+        let record = lcov.split("TN:\n").find(|record| record.starts_with(&format!("SF:{file}\n")));
+        let record = record.unwrap_or_else(|| panic!("{file}: {lcov}"));
+        for (number, line) in (1..).zip(source.lines()) {
+            let count = record.lines().find_map(|row| row.strip_prefix(&format!("DA:{number},")));
+            for (mark, expected) in [(" runs", Some("1")), (" never", Some("0")), (" absent", None)]
+            {
+                assert!(!line.ends_with(mark) || count == expected, "{file}:{number}: {lcov}");
+            }
+        }
+    }
+}
+
+fn built(files: &[(&str, &str)], build: &str) -> Home {
+    let home = Home::new();
+    for (file, source) in files {
+        fs::create_dir_all(home.path().join(file).parent().unwrap()).unwrap();
+        home.write(file, source);
+    }
+    compile(&home, build);
+    home
+}
+
+/// The summary and the tracefile of one run.
+fn run_once(home: &Home, command: &str) -> (String, String) {
+    let line = format!("test -n 1 -j 1 --seed 1 --coverage --out out -- {command}");
+    (home.uncached(&line, &[]).code(0).words(), lcov(home, &home.campaign("out")))
+}
+
 /// Returns whether the runs, of which some are preempted, are the same without the flag.
 fn covers(file: &str, source: &str, build: &str, command: &str) -> bool {
     let home = Home::with("");
     home.write(file, source);
-    assert!(
-        Command::new("sh").args(["-c", build]).current_dir(home.path()).status().unwrap().success()
-    );
+    compile(&home, build);
     let [with, without] = [("out/a", " --coverage"), ("out/b", "")].map(|(out, flag)| {
         let dates = "--dates-from 2040-01-01";
         home.uncached(
@@ -25,19 +60,7 @@ fn covers(file: &str, source: &str, build: &str, command: &str) -> bool {
         .code(0);
         home.campaign(out)
     });
-    let lines = lcov(&home, &with);
-    assert!(
-        lines.starts_with(&format!("TN:\nSF:{file}\n")) && lines.matches("SF:").count() == 1,
-        "{lines}"
-    );
-    for (number, line) in (1..).zip(source.lines()) {
-        for (mark, count) in [(" runs", 1), (" never", 0)] {
-            assert!(
-                !line.ends_with(mark) || lines.contains(&format!("DA:{number},{count}\n")),
-                "{line}: {lines}"
-            );
-        }
-    }
+    assert_marks(&lcov(&home, &with), &[(file, source)]);
     let page = fs::read_to_string(with.join("coverage.html")).unwrap();
     assert!(page.contains("&lt;script&gt;") && page.matches("<script>").count() == 1);
     home.uncached(&format!("replay {}/runs/2 --out out/c", with.display()), &[]).code(0);
@@ -67,14 +90,7 @@ fn a_copy_of_a_covered_program_runs() {
         "int main(int count, char **_) {\n if (count > 1)\n  return 0;\n return 0;\n}",
     );
     home.write("x.sh", "./x && cp x /tmp/y && /tmp/y more");
-    assert!(
-        Command::new("cc")
-            .args(["-g", "x.c", "-o", "x"])
-            .current_dir(home.path())
-            .status()
-            .unwrap()
-            .success()
-    );
+    compile(&home, "cc -g x.c -o x");
     let ended = home.uncached("test -n 1 --coverage -- sh x.sh", &[]).code(0);
     assert!(ended.out.contains("coverage 0 of"), "{ended}");
 }
@@ -87,6 +103,57 @@ fn stripped_go_is_covered_and_runs_as_before() {
         "go build -ldflags='-s -w' work.go",
         "./work"
     ));
+}
+
+#[test(slow, needs(Kernel, Program("cc")))]
+fn line_tables_decide_what_is_listed_and_not_symbols_or_hits() {
+    let files = [
+        ("linked.c", include_str!("coverage/linked.c")),
+        ("idle.c", "int idle(void) {\n    return 0; // never\n}\n"),
+    ];
+    let home = built(
+        &files,
+        "cc -g -shared -fPIC idle.c -o libidle.so && cc -g -fPIE -pie -ffunction-sections \
+         -Wl,--gc-sections,--discard-all,-rpath,'$ORIGIN' linked.c -L. -lidle -o app",
+    );
+    let (summary, lines) = run_once(&home, "./app");
+    assert_marks(&lines, &files);
+    assert!(summary.contains("in without_symbol"), "{summary}");
+}
+
+const GO_WITH_C: [(&str, &str); 3] = [
+    ("main.go", include_str!("coverage/mixed/main.go")),
+    ("quorum/quorum.go", include_str!("coverage/mixed/quorum/quorum.go")),
+    ("checksum.c", include_str!("coverage/mixed/checksum.c")),
+];
+const BUILD_GO_WITH_C: &str =
+    "echo 'module example.com/app' >go.mod && CGO_CFLAGS='-g -O0' go build -buildvcs=false -o app";
+
+#[test(slow, needs(Kernel, Program("go"), Program("cc")))]
+fn go_is_covered_with_its_inlined_packages_and_its_c_code() {
+    let (summary, lines) = run_once(&built(&GO_WITH_C, BUILD_GO_WITH_C), "./app");
+    assert_marks(&lines, &GO_WITH_C);
+    assert!(!summary.contains("did not record"), "{summary}");
+}
+
+#[test(slow, needs(Kernel, Program("go"), Program("cc")))]
+fn the_summary_names_the_c_code_of_stripped_go() {
+    let home = built(&GO_WITH_C, &format!("{BUILD_GO_WITH_C} -ldflags='-s -w'"));
+    let (summary, lines) = run_once(&home, "./app");
+    assert_marks(&lines, &GO_WITH_C[..2]);
+    assert!(summary.contains("did not record the C code of `app`"), "{summary}");
+}
+
+#[test(slow, needs(Kernel, Python))]
+fn long_python_is_covered_and_a_foreign_thread_is_recorded_or_named() {
+    let source = include_str!("coverage/threads.py").to_owned()
+        + &"done = [1]  # runs\n".repeat(2000)
+        + "if not done:  # runs\n    done = []  # never\n";
+    let files = [("app.py", source.as_str())];
+    let (summary, lines) = run_once(&built(&files, "true"), "/usr/bin/python3 -S app.py");
+    assert_marks(&lines, &files);
+    let is_named = summary.contains("threads that `threading` did not start");
+    assert_ne!(lines.contains("DA:8,1\n"), is_named, "{summary}");
 }
 
 #[test(slow, needs(Kernel))]
