@@ -59,7 +59,6 @@ topics! {
     "waited-for-cpu" => Note(Note::Stalled(data)),
     "violation-final" => Note(Note::Decided(data)),
     "client-hung" => Note(Note::ClientHung(data)),
-    "last-refusal" => Note(Note::Refusal(data)),
     "samples" => Samples(data),
     "machine" => MachineLog(data),
     "log-times" => LogTimes(data),

@@ -39,23 +39,6 @@ pub enum Note {
     Decided(Property),
     /// The final reads ended after their client program had hung this many times in a row.
     ClientHung(u32),
-    /// The response to the last request of the run.
-    Refusal(Refusal),
-}
-
-/// A node responded, but did not serve the request.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Refusal {
-    pub operation: String,
-    pub status: Option<u16>,
-    pub reason: String,
-}
-
-impl Refusal {
-    /// With the other statuses, a server reports its own failure or that of its backend.
-    pub fn may_have(status: Option<u16>) -> bool {
-        !matches!(status, Some(500 | 502 | 504))
-    }
 }
 
 /// The project's suite was run again after the faults.
@@ -332,7 +315,6 @@ impl Note {
             | Note::Overdue(_)
             | Note::Decided(_)
             | Note::ClientHung(_)
-            | Note::Refusal(_)
             | Note::Stalled(_) => false,
         }
     }
@@ -400,7 +382,6 @@ impl fmt::Display for Note {
             Note::Decided(property) => {
                 write!(f, "stopped waiting, because `{property}` is violated")
             }
-            Note::Refusal(refusal) => write!(f, "refused the last request: {}", refusal.reason),
             Note::ClientHung(count) => write!(f, "the client program hung {count} times in a row"),
             Note::Stalled(time) => {
                 write!(f, "served after the deadline, but waited up to {} for a CPU", span(*time))

@@ -86,7 +86,6 @@ fn hide_in_fact(payload: &mut Payload, secrets: &[String]) {
         Payload::Note(Note::Test(TestResult { name, outcome: _, time: _ })) => texts.push(name),
         Payload::Note(Note::Diagnostic(Diagnostic::ClientRestarted { error })) => texts.push(error),
         Payload::Note(Note::Diagnostic(Diagnostic::SuspectNodes { nodes })) => texts.extend(nodes),
-        Payload::Note(Note::Refusal(refusal)) => texts.push(&mut refusal.reason),
         Payload::Note(Note::Command(end)) => texts = texts_of_command(end, secrets),
         Payload::Note(Note::Comparison(Comparison { loss, operations: _ })) => {
             if let Some(Loss { probe, reason, node: _ }) = loss {

@@ -5,7 +5,7 @@
 //! accepts too much, so the choices are halved until one is left for each crash.
 
 use super::Crash;
-use crate::history::{Moment, Operation};
+use crate::history::{Moment, Nanos, Operation};
 use crate::linearizable::search::case::Case;
 use crate::linearizable::search::config::NEVER;
 use crate::linearizable::search::limits::{Limits, Stop};
@@ -19,6 +19,7 @@ const SEARCHES: usize = 2_000;
 /// What may have happened at a crash. Its times are numbers of moments that have passed.
 #[derive(Clone, Debug)]
 struct Choices {
+    crash: Crash,
     since: usize,
     from: usize,
     to: usize,
@@ -100,11 +101,12 @@ impl<'a, 'b> Narrowing<'a, 'b> {
             // To refute a read that no state satisfies, a search must offer it each state of the window.
             let mut added = this.operations(&all);
             let read = this.object.space.impossible_read();
-            added.push(Added { code: read, call: (since, 0), ret: (to, usize::MAX) });
+            let (call, ret) = ((since, crash.since, 0), (to, crash.to, usize::MAX));
+            added.push(Added { code: read, call, ret });
             this.search(&added, to, &[Pass::Exact])?;
             let states = this.object.space.offered_states();
             if states.len() > 1 {
-                all.push(Choices { since, from, to, states });
+                all.push(Choices { crash: *crash, since, from, to, states });
             }
         }
         Ok(Narrowing { crashes: all, ..this })
@@ -158,12 +160,14 @@ impl<'a, 'b> Narrowing<'a, 'b> {
     fn operations(&mut self, crashes: &[Choices]) -> Vec<Added> {
         let (space, mut added) = (&mut self.object.space, Vec::new());
         space.forget_choices();
-        for (rank, Choices { since, from, to, states }) in (1..).step_by(3).zip(crashes) {
+        for (rank, Choices { crash, since, from, to, states }) in (1..).step_by(3).zip(crashes) {
             if !states.is_empty() {
+                // Between two moments the latest instant explains the most.
+                let [read_end, call, ret] = [(*to, 0), (*from, 1), (*to, 2)]
+                    .map(|(moments, step)| (moments, crash.to, rank + step));
                 let read = space.read_of_any(states);
-                added.push(Added { code: read, call: (*since, 0), ret: (*to, rank) });
-                let write = space.write_of_any(states);
-                added.push(Added { code: write, call: (*from, rank + 1), ret: (*to, rank + 2) });
+                added.push(Added { code: read, call: (*since, crash.since, 0), ret: read_end });
+                added.push(Added { code: space.write_of_any(states), call, ret });
             }
         }
         added
@@ -177,7 +181,7 @@ impl<'a, 'b> Narrowing<'a, 'b> {
             moments.extend([(*call, Moment::call(steps.len())), (*ret, Moment::ret(steps.len()))]);
             steps.push(Step { code: *code, operation: 0, deadline: NEVER, satisfied: false });
         }
-        moments.extend((0..end).map(|at| ((at, usize::MAX), whole.moments[at])));
+        moments.extend((0..end).map(|at| ((at, Nanos(u64::MAX), usize::MAX), whole.moments[at])));
         moments.sort_by_key(|(time, _)| *time);
         let (mut case, mut places) = (Case::new(whole.initial, steps.len()), vec![0; steps.len()]);
         for (_, moment) in moments {
@@ -198,9 +202,12 @@ impl<'a, 'b> Narrowing<'a, 'b> {
     }
 }
 
-/// An operation that is not in the history. Its times are a number of moments, and a rank among those with that number.
+/// An operation that is not in the history.
 struct Added {
     code: Code,
-    call: (usize, usize),
-    ret: (usize, usize),
+    call: Position,
+    ret: Position,
 }
+
+/// The number of moments that have passed. A time and then a rank order the positions between two moments.
+type Position = (usize, Nanos, usize);
