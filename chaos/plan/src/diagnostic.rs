@@ -3,7 +3,7 @@
 //! A [`Diagnostic`] holds facts. Its [`Code`] is stable, and gives its severity and its fix. Runs store diagnostics, and
 //! workloads name their codes, so neither a code nor a field may be renamed. Messages may change freely.
 
-use crate::plan::AllowedLoss;
+use crate::allowed_loss::AllowedLoss;
 use crate::property::Property;
 use crate::quantities::{count, span};
 use crate::world_kind::WorldKind;

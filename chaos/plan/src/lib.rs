@@ -5,6 +5,7 @@
 #![allow(unreachable_pub, reason = "`pub` says what a module offers to the others")]
 #![allow(missing_docs, reason = "only the other crates of chaos use it")]
 
+mod allowed_loss;
 pub mod crash_reports;
 pub mod diagnostic;
 pub mod election;

@@ -5,10 +5,10 @@
 use super::lab::{Lab, Purpose};
 use super::vary::on_behalf_of;
 use crate::check::PropertyExt;
-use crate::check::control::{self, Cause, Diagnosis};
+use crate::check::control::{self, Cause, Diagnosis, Refusal};
 use crate::check::{Outcome, Property, Violation, foremost, is_final};
 use crate::diagnostic::Diagnostic;
-use crate::facts::notes::{Note, Refusal};
+use crate::facts::notes::Note;
 use crate::facts::probe::{Probe, Samples, Stage};
 use crate::finding::{Case, Signature};
 use crate::plan::server::ClientRules;

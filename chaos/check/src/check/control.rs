@@ -5,7 +5,7 @@
 use chaos_checker::Value;
 use chaos_network::LinkParams;
 use chaos_plan::facts::Recorded;
-use chaos_plan::facts::notes::{Exchange, Note, Refusal};
+use chaos_plan::facts::notes::Exchange;
 use chaos_plan::facts::probe::{Outcome, Probe, Samples, Stage};
 use chaos_plan::plan::{Baseline, ClientPlan, Plan, PlannedOperation, Property};
 use chaos_property::{Evidence, Operation, Timeline};
@@ -34,16 +34,21 @@ pub fn plan(failed: &Plan, property: Property) -> Plan {
     plan
 }
 
+/// A node responded, but did not serve the request.
+pub struct Refusal {
+    pub operation: String,
+    pub status: Option<u16>,
+    pub reason: String,
+}
+
 /// The refusal that keeps a run from ending well: of an operation that succeeded in the baseline, or else of its last request.
 /// None if anything else was lost too, apart from the visibility of the writes that were refused.
 pub fn refusal(execution: &Recorded) -> Option<Refusal> {
-    let samples = Samples::of(execution, Stage::Operations).map(|(_, samples)| samples);
-    let lost = samples.as_ref().map(Samples::lost).unwrap_or_default();
+    let [operations, last] = [Stage::Operations, Stage::Reads]
+        .map(|stage| Samples::of(execution, stage).map(|(_, samples)| samples));
+    let mut lost = operations.as_ref().map(Samples::lost).unwrap_or_default();
     if lost.is_empty() {
-        return Note::all(execution).find_map(|(_, note)| match note {
-            Note::Refusal(refusal) => Some(refusal),
-            _ => None,
-        });
+        lost.extend(&last.as_ref()?.after);
     }
     let mut first = None;
     for loss in lost {

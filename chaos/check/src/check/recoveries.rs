@@ -75,7 +75,7 @@ fn fully_recovered(plan: &Plan, execution: &Recorded, since: Nanos) -> Option<Na
     }
     for (_, Samples { stage, began, settled, .. }) in Samples::all(execution) {
         let prompt = if stage == Stage::Services { PROMPT_SERVICES } else { PROMPT };
-        if settled > began + prompt || served.is_none() {
+        if settled > began + prompt || (served.is_none() && stage != Stage::Reads) {
             served = served.max(Some(settled));
         }
     }

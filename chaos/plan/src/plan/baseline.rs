@@ -1,6 +1,6 @@
 //! What a run records before the faults, and requires again after them.
 
-use super::Plan;
+use super::{AllowedLoss, Plan};
 use crate::faults::partition::{self, Partition, Shape};
 use crate::faults::pause::{self, Pause};
 use crate::faults::{Fault, NodeSpec};
@@ -104,6 +104,13 @@ impl Baseline {
 }
 
 impl Plan {
+    /// Leaves out a long wait for `may_lose` before the faults, unless a crash could then undo the `setup`.
+    pub fn skip_long_window(&mut self) {
+        let is_long = self.allowed_loss.and_then(AllowedLoss::window) > Some(Nanos::from_secs(30));
+        self.baseline.stays_recent =
+            is_long && self.target.server.as_ref().is_none_or(|server| server.setup.is_empty());
+    }
+
     /// How many of the last reads must succeed within the time to recover.
     pub fn timed_reads(&self) -> usize {
         let keys = self.final_reads.len().min(self.baseline.timed_keys.unwrap_or(usize::MAX));

@@ -8,7 +8,6 @@ use chaos_checker::EventType;
 use chaos_client::Completion;
 use chaos_node::behaviour::{self, Api};
 use chaos_node::{Nanos, NodeId, Op, Operation, Profile, Rng, Value, Values};
-use chaos_plan::facts::notes::Refusal;
 use chaos_plan::facts::probe::{Outcome, Probe, Sample, Samples, Stage, lost};
 use chaos_plan::plan::http::HttpRules;
 use chaos_plan::plan::{AllowedLoss, Plan, PlannedOperation};
@@ -176,7 +175,7 @@ impl<'a> Survey<'a> {
         self.of_followers.extend(refusal.clone().filter(|_| self.round.deadline.is_none()));
         let is_ok = done.kind == EventType::Ok;
         let Round { pass, written, sums, queue, was_refused, .. } = &mut self.round;
-        let is_refused = !is_ok && has_responded && Refusal::may_have(response.status);
+        let is_refused = !is_ok && has_responded && Outcome::may_be_refusal(response.status);
         let mut add = |probe: Probe, holds: bool, reason: &str| {
             let outcome = match (holds, is_refused) {
                 (true, _) => Outcome::Works,

@@ -57,6 +57,13 @@ pub enum Outcome {
     Skipped,
 }
 
+impl Outcome {
+    /// With the other statuses, a server reports its own failure or that of its backend.
+    pub fn may_be_refusal(status: Option<u16>) -> bool {
+        !matches!(status, Some(500 | 502 | 504))
+    }
+}
+
 impl Sample {
     pub fn new(probe: Probe, node: NodeId, result: Result<(), String>) -> Sample {
         Sample { probe, node, outcome: result.map_or_else(Outcome::Fails, |()| Outcome::Works) }
@@ -150,7 +157,7 @@ impl<'a> Counts<'a> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Stage {
-    /// The final reads, and those of the drill.
+    /// The final reads, and those of the drill. Its only sample is the last request of the run, if that was refused.
     Reads,
     /// The final reads again, until they show all writes.
     Convergence,

@@ -189,7 +189,10 @@ fn messages_are_counted_if_the_world_reports_them() {
 
 #[test]
 fn a_script_that_takes_too_long_fails() {
-    let mut script = script("  - wait: 3m\n");
+    let mut unlimited = script("  - wait: 3m\n");
+    unlimited.act(MS(0), None);
+    assert_eq!(unlimited.0.next(), Nanos::from_secs(180));
+    let mut script = script("  - wait: 3m\nduration: 2m\n");
     script.act(MS(0), None);
     assert_eq!(script.0.next(), Nanos::from_secs(120));
     script.act(Nanos::from_secs(120), None);

@@ -12,7 +12,8 @@ use chaos_backend_events::Tasks;
 use chaos_client::Attempt;
 use chaos_node::{Nanos, NodeId, Reply, Request, Value};
 use chaos_plan::diagnostic::Diagnostic;
-use chaos_plan::facts::notes::{Exchange, Note, Refusal};
+use chaos_plan::facts::notes::{Exchange, Note};
+use chaos_plan::facts::probe::{Sample, Samples, Stage};
 use chaos_plan::faults::Fault;
 use chaos_plan::plan::template::Template;
 use chaos_plan::plan::{Plan, PlannedFault, Property};
@@ -43,7 +44,7 @@ struct Run<'a, 'p> {
     hangs: u32,
     last_success: Nanos,
     /// That of the last attempt which did not time out.
-    refusal: Option<(NodeId, Refusal)>,
+    refusal: Option<Sample>,
     /// Why the program of the reader keeps failing although all nodes listen. The cluster is then not to blame.
     broken_reader: Option<(Diagnostic, String)>,
 }
@@ -215,8 +216,14 @@ impl Run<'_, '_> {
         let ready = self.cluster.now();
         self.driver.start(ready);
         while self.checkpoint(ready)? && self.work().await? == Pause::Checkpoint {}
-        if let (Some((node, refusal)), Some(_)) = (self.refusal.take(), &self.plan.target.server) {
-            self.cluster.record(node, Note::Refusal(refusal));
+        if let (Some(refusal), Some(_)) = (self.refusal.take(), &self.plan.target.server) {
+            let (node, now, (before, unfinished)) =
+                (refusal.node, self.cluster.now(), Default::default());
+            let (stage, after) = (Stage::Reads, vec![refusal]);
+            self.cluster.record(
+                node,
+                Samples { stage, began: now, settled: now, before, after, unfinished },
+            );
         }
         if self.hangs > 0 {
             self.cluster.record(NodeId(1), Note::ClientHung(self.hangs));

@@ -5,7 +5,7 @@ use chaos_backend_events::before;
 use chaos_client::Attempt;
 use chaos_client::padding::Padding;
 use chaos_node::{Nanos, NodeId, Reply, Request, is_removal};
-use chaos_plan::facts::notes::Refusal;
+use chaos_plan::facts::probe::{Outcome, Probe, Sample};
 use chaos_system::{Malformed, Refused};
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -33,7 +33,7 @@ pub(super) struct Transport {
     pub(super) failures: Rc<RefCell<ClientFailures>>,
     /// The HTTP status of the last attempt.
     pub(super) status: Option<u16>,
-    pub(super) refusal: Option<(NodeId, Refusal)>,
+    pub(super) refusal: Option<Sample>,
     /// The last node that got a request, with the [transcript](chaos_system::Client::transcript).
     pub(super) transcript: Option<(NodeId, (String, Option<String>))>,
 }
@@ -171,10 +171,10 @@ impl Transport {
         | Attempt::Declined(reason)
         | Attempt::Unexplained(reason)
         | Attempt::Answered(Reply::Fail(reason) | Reply::Info(reason)) = &attempt
-            && Refusal::may_have(self.status)
+            && Outcome::may_be_refusal(self.status)
         {
-            let (operation, reason) = (request.op.f, reason.clone());
-            self.refusal = Some((node, Refusal { operation, status: self.status, reason }));
+            let outcome = Outcome::Refused { reason: reason.clone(), status: self.status };
+            self.refusal = Some(Sample { probe: Probe::Succeeds(request.op.f), node, outcome });
         }
         attempt
     }

@@ -1,6 +1,5 @@
 //! What a system may lose of the operations that it has acknowledged.
 
-use super::Plan;
 use crate::property::Property;
 use chaos_node::Nanos;
 use serde::{Deserialize, Serialize};
@@ -53,14 +52,5 @@ impl AllowedLoss {
                 [Property::QUEUE_DELIVERY, Property::CONFIRMATION].contains(&property)
             }
         }
-    }
-}
-
-impl Plan {
-    /// Leaves out a long wait for `may_lose` before the faults, unless a crash could then undo the `setup`.
-    pub fn skip_long_window(&mut self) {
-        let is_long = self.allowed_loss.and_then(AllowedLoss::window) > Some(Nanos::from_secs(30));
-        self.baseline.stays_recent =
-            is_long && self.target.server.as_ref().is_none_or(|server| server.setup.is_empty());
     }
 }
