@@ -1,7 +1,7 @@
 //! The drain of a system that may lose messages.
 //!
 //! It must deliver new ones after the faults, but may lose all of them until its consumers have reconnected. So each pause
-//! of the drain begins with a new message, until several in a row have arrived.
+//! of the drain begins with a new message, until several have arrived.
 
 use chaos_node::behaviour::{Outcome, Route, Step, Turn, Workflow};
 use chaos_node::{Nanos, Op, Operation, Profile, Rng, Value, Values};
@@ -10,8 +10,8 @@ use chaos_plan::plan::{AllowedLoss, Plan};
 /// More values than the surveys write.
 const SURVEY_VALUES: u64 = 100_000;
 
-/// A queue with one broken consumer among several still delivers single messages.
-const STREAK: usize = 5;
+/// The gaps between this many arrivals show a queue that keeps losing messages, as with one broken consumer among several.
+const ARRIVALS: usize = 5;
 
 struct Lossy {
     inner: Box<dyn Workflow>,
@@ -64,10 +64,7 @@ impl Workflow for Lossy {
         if let (Step::Wait(pause), Some(key)) = (&step, turn.keys.first())
             && self.is_draining
             && *pause > Nanos::ZERO
-            && !self
-                .sent
-                .windows(STREAK)
-                .any(|all| all.iter().all(|one| self.inner.is_finished(one)))
+            && self.sent.iter().filter(|message| self.inner.is_finished(message)).count() < ARRIVALS
         {
             let value = (self.write.argument)(&mut self.values, &mut self.rng);
             let op = Op { f: self.write.f.to_owned(), key: key.clone(), value };
