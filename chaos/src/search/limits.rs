@@ -9,6 +9,7 @@ use crate::plan::Property;
 use crate::workload::Workload;
 use crate::world::WorldKind;
 use chaos_node::Nanos;
+use std::collections::BTreeSet;
 
 /// Whether a cause holds, and its name.
 type Cause = (bool, &'static str);
@@ -156,9 +157,14 @@ pub(super) fn describe(
     }
     let mut absent = faults::DefaultFaults::Thorough.kinds(workload.nodes);
     absent.retain(|kind| workload.faults.iter().all(|source| source.kind != *kind));
-    let describe = |kind| match listed.iter().find(|fault| fault.form().kind() == kind) {
-        Some(implied) => format!("`{kind}` (except {})", implied.name),
-        None => format!("`{kind}`"),
+    let describe = |kind| {
+        let implied = listed.iter().filter(|fault| fault.form().kind() == kind);
+        let names = BTreeSet::from_iter(implied.map(|fault| fault.name.as_str()));
+        if names.is_empty() {
+            format!("`{kind}`")
+        } else {
+            format!("`{kind}` (except {})", Vec::from_iter(names).join(", "))
+        }
     };
     if !absent.is_empty() {
         let absent = Vec::from_iter(absent.into_iter().map(describe)).join(", ");

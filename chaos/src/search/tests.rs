@@ -419,3 +419,10 @@ fn the_sweep_and_new_seeds_truncate_responses_and_old_seeds_keep_their_plans() {
     assert!(plans("", Sampling::CURRENT).iter().any(truncates));
     assert!(truncates(&first("faults: [http: {}]", 2)[1].plan));
 }
+
+#[test]
+fn a_single_node_is_dead_for_minutes_too() {
+    let campaign = Campaign::new("nodes: 1\nfaults: [kill: {}]", Exact, Scope::WHOLE);
+    let (runs, _) = campaign.run(60);
+    assert!(tried(&runs).iter().any(|name| name.starts_with("kill for 40s")));
+}

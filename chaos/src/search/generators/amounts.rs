@@ -61,8 +61,8 @@ pub(super) fn open(state: &mut State, weight: u64) -> Option<Share> {
         }
         let is_kill = matches!(fault.form(), Fault::Kill(_));
         let is_silent = fault.form().silences() && !fault.form().kills();
-        if fault.is_long
-            && (is_kill || is_silent || fault.resets_all())
+        // No peer waits for a single node, so it has no long kill. But it may itself discard what is old when it restarts.
+        if (is_kill || (fault.is_long && (is_silent || fault.resets_all())))
             && limits::of_minutes(workload, *world).is_none()
             && seen.insert((fault.label, fault.role))
         {
