@@ -95,6 +95,13 @@ fn a_program_that_cannot_be_flushed_is_named_and_tried_with_a_terminal() {
     }
 }
 
+#[test(slow, needs(Kernel, Python))]
+fn a_terminal_does_not_help_a_program_behind_a_pipe() {
+    let node = format!("{PYTHON} /dev/stdout | cat");
+    let ended = forbidding("in term 2", &node, ", terminal: true", &["--exact"]).code(0);
+    assert!(ended.out.contains("warning[log-buffered]"), "{ended}");
+}
+
 #[test(slow, needs(Namespaces, Python))]
 fn the_settings_of_chaos_put_no_error_into_a_log() {
     let (node, flags) = (format!("{PYTHON} /dev/stdout"), ["--data-dir", "my data"]);

@@ -238,7 +238,7 @@ diagnostics! {
     /// In every valid run, a replica served no operation, named no leader, and exchanged no packet with another node.
     Unknown "never-joined" NeverJoined { nodes: Vec<String> }
     => ("the cluster never formed: {} served nothing, and had no traffic with other nodes", listed(nodes)),
-    fix: "Check the addresses of their peers, and let them retry until they have joined, or start them in order with `first_boot`. `--keep` saves their logs";
+    fix: "Check the addresses of their peers, and let them retry until they have joined, or start them in order with `first_boot`. If they only start late, add `ready`. `--keep` saves their logs";
 
     /// In every run, operations with an unknown outcome left `transfers` or `lock-liveness` nothing to check.
     Warning "outcomes-unknown" OutcomesUnknown { property: Property }
@@ -395,10 +395,10 @@ diagnostics! {
     => ("some runs recovered after their deadline while other programs or runs took the CPUs"),
     fix: "Stop other programs, run fewer clusters at once with `-j`, or use `--exact`";
 
-    /// A program is linked statically, has cleared its variables or has opened `/dev/stdout`, so chaos could not make it flush each line.
+    /// A program is linked statically, has cleared its variables or has a second stream such as `/dev/stdout`, so chaos could not make it flush each line.
     Warning "log-buffered" LogBuffered { program: String }
     => ("`{program}` may keep its output in a buffer, where `never_logged` does not see it"),
-    fix: "Add `terminal: true` to the target, or `terminal: false` if it flushes by itself";
+    fix: "Add `terminal: true` to the target, and put no pipe behind that program. If it flushes by itself, add `terminal: false`";
 
     /// Locks were refused between their release and the end of their lease, and none was granted in that time.
     Warning "release-ignored" ReleaseIgnored

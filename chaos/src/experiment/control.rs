@@ -44,8 +44,10 @@ pub(super) async fn refusal(lab: &Lab, case: &Case) -> Option<Doubt> {
     if plan.target.server.is_none() || violated.is_empty() || is_expected {
         return None;
     }
-    let Refusal { operation, status, reason } = control::refusal(execution)?;
+    let Refusal { operation, status, reason, since } = control::refusal(execution)?;
     let mut calm = with_margin(without_faults(case), execution);
+    // A session may have expired during a slow restart.
+    calm.duration = calm.duration.max(since.saturating_sub(execution.phases.ready?));
     calm.checks.extend(BTreeSet::from_iter(violated.iter().copied().chain([Property::RECOVERY])));
     // A limit that lifts in time does not explain a refusal that stays.
     if lab.context.world.is_deterministic() {

@@ -17,7 +17,9 @@ pub(super) async fn probe(lab: &Lab, run: &Case) -> Option<()> {
         return None;
     }
     let mut plan = run.plan.clone();
-    plan.target.server.as_mut()?.terminal = Some(true);
+    if plan.target.server.as_mut()?.terminal.replace(true) == Some(true) {
+        return None;
+    }
     plan.checks.retain(|check| *check == Property::INVARIANTS);
     plan.invariants.retain(|invariant| invariant.never_logged.is_some());
     let began = lab.begin_probe(&Probe::Terminal)?;

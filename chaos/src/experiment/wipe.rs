@@ -13,6 +13,7 @@ use crate::plan::script::{Act, Condition, ScriptStep, Selection};
 use crate::plan::{AllowedLoss, ClientPlan, Plan, PlannedOperation};
 use chaos_checker::EventType;
 use chaos_node::{APIS, LOCK, Nanos, Op, Profile, Rng, Value, Values};
+use chaos_property::Phases;
 
 const WRITES: usize = 8;
 const TIME_TO_WRITE: Nanos = Nanos::from_secs(30);
@@ -119,7 +120,13 @@ fn is_about_nodes(property: Property) -> bool {
 
 /// None if a check has noticed the loss.
 pub async fn control(lab: Lab, plan: Plan) -> Option<Diagnostic> {
-    conclusion(&lab.execute(Purpose::Control, plan).await?)
+    let mut trial = lab.execute(Purpose::Control, plan.clone()).await?;
+    // A start with an empty directory may take as long as the first one.
+    let Phases { ready, recovered, .. } = trial.execution.phases;
+    if let (Some(boot), None) = (ready.filter(|boot| *boot > plan.recovery), recovered) {
+        trial = lab.execute(Purpose::Control, Plan { recovery: boot * 2, ..plan }).await?;
+    }
+    conclusion(&trial)
 }
 
 pub fn conclusion(trial: &Case) -> Option<Diagnostic> {

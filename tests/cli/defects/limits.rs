@@ -21,7 +21,10 @@ fn a_quota_is_unknown_unless_only_a_fault_brings_it() {
         says(&ended, "set a `rate`");
     }
     limited("quota", "429", 5).code(0);
-    says(&limited("stuck", "429", 5).code(1), "n1 declined `GET /get`: 429 no requests left");
+    let client = "{ http: { get: 'GET /get', put: 'GET /put/-/${value}' }, refused: [429] }";
+    let keys = format!("nodes: 1\nsteps: [send: {{ op: put }}, {KILL}]");
+    let stuck = run(&server("limits.py stuck", client, &keys), "--exact").code(1);
+    says(&stuck, "n1 declined `GET /get`: 429 no requests left");
     says(&limited("quota fails", "", 80).code(1), "✗ recovery");
 }
 
@@ -41,6 +44,15 @@ fn an_expired_token_is_renewed_or_else_unknown() {
     says(&campaign("forgets", command, "token").code(1), "lost-write");
     says(&campaign("", command, "ticket").code(2), "add `login: true`");
     campaign("", &format!("{command}, login: true"), "ticket").code(0);
+}
+
+#[test(slow, needs(Kernel, Python))]
+fn a_session_that_expires_during_a_slow_restart_is_unknown() {
+    let client = "{ http: { get: 'GET /get/${ticket}', put: 'GET /put/${ticket}/${value}' } }\n  \
+                  setup: [{ request: GET /login, login: false, capture: { ticket: '(until-\\d+)' } }]";
+    let keys = "nodes: 1\nsteps: [send: { op: put }, kill: { nodes: [n1] }, wait: 10ms]";
+    let workload = server("limits.py expires", client, keys).replace("exec", "sleep 30; exec");
+    says(&run(&workload, "--exact").code(2), "[refused-without-faults]");
 }
 
 #[test(slow, needs(Kernel, Python))]

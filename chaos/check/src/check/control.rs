@@ -4,6 +4,7 @@
 
 use chaos_checker::Value;
 use chaos_network::LinkParams;
+use chaos_node::Nanos;
 use chaos_plan::facts::Recorded;
 use chaos_plan::facts::notes::Exchange;
 use chaos_plan::facts::probe::{Outcome, Probe, Samples, Stage};
@@ -39,6 +40,8 @@ pub struct Refusal {
     pub operation: String,
     pub status: Option<u16>,
     pub reason: String,
+    /// Since when it has refused.
+    pub since: Nanos,
 }
 
 /// The refusal that keeps a run from ending well: of an operation that succeeded in the baseline, or else of its last request.
@@ -47,6 +50,7 @@ pub fn refusal(execution: &Recorded) -> Option<Refusal> {
     let [operations, last] = [Stage::Operations, Stage::Reads]
         .map(|stage| Samples::of(execution, stage).map(|(_, samples)| samples));
     let mut lost = operations.as_ref().map(Samples::lost).unwrap_or_default();
+    let since = if lost.is_empty() { last.as_ref()?.began } else { operations.as_ref()?.began };
     if lost.is_empty() {
         lost.extend(&last.as_ref()?.after);
     }
@@ -54,7 +58,7 @@ pub fn refusal(execution: &Recorded) -> Option<Refusal> {
     for loss in lost {
         match (loss.probe.clone(), loss.outcome.clone()) {
             (Probe::Succeeds(operation), Outcome::Refused { status, reason }) => {
-                first.get_or_insert(Refusal { operation, status, reason });
+                first.get_or_insert(Refusal { operation, status, reason, since });
             }
             (Probe::ShowsWrites, _) => {}
             _ => return None,

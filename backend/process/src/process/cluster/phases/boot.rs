@@ -147,20 +147,16 @@ pub async fn probe(
             prober.serves(earlier).await
         };
         let probed = cluster.until(probe, is_futile).await?;
-        if !matches!(probed, Some(Err(_)))
-            || prober.is_locked_out()
-            || !slow_start::may_continue(cluster)
-        {
+        if !matches!(probed, Some(Err(_))) || prober.is_locked_out() {
             break probed;
         }
-        // Each node that may have begun to listen during this attempt earns another one.
+        // The nodes that listen have had their chance if any request has succeeded.
         if prober.has_succeeded() {
             listening = template::listening(cluster);
         }
-        if !slow_start::wait(cluster, |cluster| template::listening(cluster) > listening).await? {
+        if !slow_start::has_new_listener(cluster, &mut listening).await? {
             break probed;
         }
-        listening = template::listening(cluster);
         prober.restart();
     };
     if is_first

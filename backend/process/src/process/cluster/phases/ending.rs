@@ -79,16 +79,13 @@ pub(super) async fn last_tasks(
 
 /// The other patterns of a log fail loudly if its lines do not arrive.
 fn report_buffers(cluster: &mut Cluster) {
-    let (site, spec) = (&cluster.context.site, &cluster.context.site.spec);
+    let spec = &cluster.context.site.spec;
     if !spec.never_logged.is_empty()
-        && spec.target.server.as_ref().is_some_and(|server| server.terminal.is_none())
+        && spec.target.server.as_ref().is_some_and(|server| server.terminal != Some(false))
+        && let Some(program) =
+            cluster.nodes.iter().flat_map(Node::processes).find_map(line_buffering::unflushed)
     {
-        let piped =
-            cluster.nodes.iter().filter(|node| !line_buffering::needs_terminal(site, node.id));
-        let program = piped.flat_map(Node::processes).find_map(line_buffering::unflushed);
-        if let Some(program) = program {
-            cluster.diagnose(Diagnostic::LogBuffered { program });
-        }
+        cluster.diagnose(Diagnostic::LogBuffered { program });
     }
 }
 

@@ -43,8 +43,9 @@ struct Run<'a, 'p> {
     /// How often the program of the reader has hung in a row.
     hangs: u32,
     last_success: Nanos,
-    /// That of the last attempt which did not time out.
+    /// That of the last attempt which did not time out, and the time of the first in that series.
     refusal: Option<Sample>,
+    first_refusal: Nanos,
     /// Why the program of the reader keeps failing although all nodes listen. The cluster is then not to blame.
     broken_reader: Option<(Diagnostic, String)>,
 }
@@ -138,6 +139,7 @@ pub async fn run<'p>(
         hangs: 0,
         last_success: Nanos::ZERO,
         refusal: None,
+        first_refusal: Nanos::ZERO,
         broken_reader: None,
     }
     .drive()
@@ -217,13 +219,11 @@ impl Run<'_, '_> {
         self.driver.start(ready);
         while self.checkpoint(ready)? && self.work().await? == Pause::Checkpoint {}
         if let (Some(refusal), Some(_)) = (self.refusal.take(), &self.plan.target.server) {
-            let (node, now, (before, unfinished)) =
-                (refusal.node, self.cluster.now(), Default::default());
+            let (node, began, (before, unfinished)) =
+                (refusal.node, self.first_refusal, Default::default());
             let (stage, after) = (Stage::Reads, vec![refusal]);
-            self.cluster.record(
-                node,
-                Samples { stage, began: now, settled: now, before, after, unfinished },
-            );
+            self.cluster
+                .record(node, Samples { stage, began, settled: began, before, after, unfinished });
         }
         if self.hangs > 0 {
             self.cluster.record(NodeId(1), Note::ClientHung(self.hangs));
@@ -282,6 +282,9 @@ impl Run<'_, '_> {
                     self.note_client_failure(&transport);
                     self.watch_reader(client, &transport);
                     if !matches!(attempt, None | Some(Attempt::Elapsed | Attempt::Unsent)) {
+                        if self.refusal.is_none() && transport.refusal.is_some() {
+                            self.first_refusal = self.cluster.now();
+                        }
                         self.refusal = transport.refusal.take();
                     }
                     if let Some(status) = transport.status.take() {

@@ -1,6 +1,6 @@
 //! Runs the steps of a workload's `setup`. Commands run here, and the target's client sends the requests.
 
-use super::template;
+use super::{slow_start, template};
 use crate::process::cluster::context::TICK;
 use crate::process::cluster::state::Cluster;
 use chaos_node::{NodeId, Observation};
@@ -75,7 +75,7 @@ async fn request(
 ) -> Result<Result<String, String>, String> {
     let (site, launcher) = (cluster.context.site.clone(), cluster.context.launcher.clone());
     let allowed = launcher.software().habits().boot_timeout;
-    let deadline = cluster.now() + allowed;
+    let (mut deadline, mut listening) = (cluster.now() + allowed, 0);
     loop {
         let attempt = timeout(allowed.into(), launcher.software().set_up(index, output, &site));
         let why = match cluster.until(attempt, Cluster::has_crashed).await? {
@@ -88,10 +88,13 @@ async fn request(
             None => return Err(template::exited_early(cluster).unwrap_or_default()),
         };
         if cluster.now() > deadline {
-            return Err(format!(
-                "step {} of `setup` was not served within {allowed}: {why}",
-                index + 1
-            ));
+            if !slow_start::has_new_listener(cluster, &mut listening).await? {
+                let (step, advice) = (index + 1, slow_start::advice(cluster));
+                return Err(format!(
+                    "step {step} of `setup` was not served within {allowed}: {why}{advice}"
+                ));
+            }
+            deadline = cluster.now() + allowed;
         }
         cluster.until(sleep(TICK.into()), |_| false).await?;
     }

@@ -3,8 +3,10 @@
 //! A node that listens and does not serve is more likely described wrongly, so it gets no such time.
 
 use super::boot::is_disturbed;
-use super::template::listens;
+use super::template::{listening, listens};
+use crate::process::cluster::nodes::Node;
 use crate::process::cluster::state::Cluster;
+use chaos_network::Endpoint;
 use chaos_node::NodeId;
 use chaos_plan::plan::Overtime;
 use chaos_plan::quantities::span;
@@ -28,6 +30,19 @@ pub(super) async fn wait(
     Ok(is_done(cluster))
 }
 
+/// Whether a request whose retries have timed out gets that time again, because more than `known` nodes listen by then.
+pub(super) async fn has_new_listener(
+    cluster: &mut Cluster,
+    known: &mut usize,
+) -> Result<bool, String> {
+    let has_more =
+        may_continue(cluster) && wait(cluster, |cluster| listening(cluster) > *known).await?;
+    if has_more {
+        *known = listening(cluster);
+    }
+    Ok(has_more)
+}
+
 /// A boot that a fault has hit continues as a run, which has its own overtime.
 pub(super) fn may_continue(cluster: &Cluster) -> bool {
     cluster.context.site.world.is_deterministic()
@@ -41,7 +56,7 @@ pub(super) fn advice(cluster: &Cluster) -> String {
         (None, _) => String::new(),
         (_, None) => "; if it only needs longer to start, raise `patience`".to_owned(),
         (_, Some(node)) => format!(
-            "; {node} listens on no TCP port after {}: if it needs longer, raise `patience`",
+            "; {node} listens on no TCP port, {} after the start: if it needs longer, raise `patience`",
             span(cluster.now())
         ),
     }
@@ -49,5 +64,13 @@ pub(super) fn advice(cluster: &Cluster) -> String {
 
 pub(super) fn silent_node(cluster: &Cluster) -> Option<NodeId> {
     let mut running = cluster.nodes.iter().filter(|node| node.starts() > 0 && !node.is_over());
-    running.find(|node| !listens(node)).map(|node| node.id)
+    running.find(|node| is_awaited(cluster, node) && !listens(node)).map(|node| node.id)
+}
+
+/// Whether clients, chaos or another node wait for it. Any other may be a bystander without ports.
+pub(super) fn is_awaited(cluster: &Cluster, node: &Node) -> bool {
+    let site = &cluster.context.site;
+    node.id.0 <= site.spec.sessions.nodes
+        || !node.is_ready()
+        || site.arena.with_traffic(|links| links.has_traffic(Endpoint::of(node.id)))
 }

@@ -1,5 +1,6 @@
 //! Names the nodes that may be why a cluster does not serve. Clients often see only the error of a proxy.
 
+use super::slow_start::is_awaited;
 use super::template::listens;
 use crate::process::cluster::nodes::Node;
 use crate::process::cluster::state::Cluster;
@@ -24,8 +25,9 @@ fn report_since(cluster: &mut Cluster, last_success: Nanos) {
         return;
     }
     let names = target.names();
-    let describe =
-        |node: &Node| Some(format!("{} {}", names.of(node.id), symptom(node, last_success)?));
+    let describe = |node: &Node| {
+        Some(format!("{} {}", names.of(node.id), symptom(cluster, node, last_success)?))
+    };
     let nodes: Vec<_> = cluster.nodes.iter().filter_map(describe).collect();
     if !nodes.is_empty() {
         cluster.diagnose(Diagnostic::SuspectNodes { nodes });
@@ -39,7 +41,7 @@ pub(super) fn report_if_down(cluster: &mut Cluster, driver: &Driver<'_>, last_su
     }
 }
 
-fn symptom(node: &Node, last_success: Nanos) -> Option<String> {
+fn symptom(cluster: &Cluster, node: &Node, last_success: Nanos) -> Option<String> {
     let (service, log) = (node.service.as_ref(), node.last_words());
     if node.starts() == 0 || service.is_some_and(|service| service.is_done) {
         return None;
@@ -51,10 +53,11 @@ fn symptom(node: &Node, last_success: Nanos) -> Option<String> {
     let recent = log.lines().rev().take(node.output.lines_since(last_success)).filter(counts);
     let older = lines.len() - recent.count();
     let error = (older..lines.len()).rfind(|index| first_error(lines[*index], &[]).is_some());
-    let is_worker = service.is_some_and(|service| service.baseline.ports.is_empty());
+    let needs_port = service
+        .map_or_else(|| is_awaited(cluster, node), |service| !service.baseline.ports.is_empty());
     let state = match node.crashed() {
         Some(crash) if crash.status != STILL_RUNNING => format!("exited ({})", crash.status),
-        _ if !is_worker && !listens(node) => "listens on no TCP port".to_owned(),
+        _ if needs_port && !listens(node) => "listens on no TCP port".to_owned(),
         None if error.is_none() => return None,
         _ => "logged an error".to_owned(),
     };
