@@ -37,7 +37,7 @@ fn meets_definition<M: Rules>(model: &M, operations: &[Operation], crashes: &[Cr
         for (number, one) in operations.iter().enumerate() {
             if done >> number & 1 == 0 && one.call.0 < now {
                 may_wait &= one.ret.is_none_or(|ret| now + TICK < ret.0);
-                for next in model.step(&state, &model.action(one).unwrap()) {
+                for next in model.step(&state, &model.action(one).expect("the model has it")) {
                     todo.push((now, done | 1 << number, next, held.clone()));
                 }
             }
@@ -142,7 +142,7 @@ fn generate(kind: Kind, initial: &Value, rng: &mut Rng) -> (History, Vec<Crash>)
         let [since, from, to] = times.map(|event| Nanos(event * TICK + TICK / 2));
         crashes.push(Crash { since, from, to });
     }
-    (History::from_events(events).unwrap(), crashes)
+    (History::from_events(events).expect("it is well formed"), crashes)
 }
 
 /// 10,000 histories by default, and 100,000 in the nightly workflow.

@@ -230,10 +230,12 @@ mod tests {
     use super::*;
     use crate::unit::{Block, Source};
 
+    type Files = BTreeMap<String, CoveredFile>;
+
     const SIZE: usize = 100;
 
     /// A function of `SIZE` lines, and `SIZE` functions of one line that call it. Only the last has a name of recovery.
-    fn handlers() -> ([(Unit, Vec<Reach>); 1], BTreeMap<String, CoveredFile>) {
+    fn handlers() -> ([(Unit, Vec<Reach>); 1], Files) {
         let mut unit = Unit::default();
         unit.sources.push(Source { path: "x".into(), text: None });
         unit.functions.push("decode".into());

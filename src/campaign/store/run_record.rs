@@ -65,8 +65,8 @@ impl Store<'_> {
     ) -> RunRecord {
         let scheduled = before_drill(execution);
         let status = Status::of(&outcomes);
-        let recoveries =
-            if status == Status::Valid { recoveries(plan, execution) } else { Vec::new() };
+        let is_valid = status == Status::Valid;
+        let recoveries = if is_valid { recoveries(plan, execution) } else { Vec::new() };
         let diagnostics = diagnostics(plan, execution, status, &recoveries);
         let lacking = diagnostics.iter().filter(|it| it.needs_every_run());
         RunRecord {
@@ -80,7 +80,7 @@ impl Store<'_> {
             machine: plan
                 .machine
                 .as_deref()
-                .filter(|_| status != Status::Valid)
+                .filter(|_| !is_valid)
                 .map(|it| Box::new(Machine { loops: None, ..it.clone() })),
             status,
             operations: operations(execution),
@@ -119,11 +119,7 @@ impl Store<'_> {
                 WorldKind::Sim => Reactions::default(),
                 _ => Reactions::of(plan, execution, &Timeline::of(execution)),
             },
-            missed_reaction: if status == Status::Valid {
-                missed_reaction(plan, execution)
-            } else {
-                None
-            },
+            missed_reaction: if is_valid { missed_reaction(plan, execution) } else { None },
             excused_losses: Some(excused_losses(plan, execution)).filter(|count| *count > 0),
             weaker_promise: Excused::of(plan, execution),
             cluster_time: execution.phases.end,

@@ -18,6 +18,7 @@ use chaos_plan::faults::Fault;
 use chaos_plan::plan::template::Template;
 use chaos_plan::plan::{Plan, PlannedFault, Property};
 use chaos_run::driver::{Alarm, Booted, Command, Driver, Event, Task};
+use std::collections::BTreeSet;
 use std::io;
 use tokio::task::JoinSet;
 
@@ -81,13 +82,7 @@ pub async fn run<'p>(
     mut host: Option<&mut dyn Host>,
     driver: &mut Option<Driver<'p>>,
 ) -> Result<(), String> {
-    let reads = served.read_time * plan.timed_reads() as u64;
-    if reads > plan.recovery && plan.has_deadline() && plan.checks.contains(&Property::RECOVERY) {
-        let (recovery, enough) = (plan.recovery, reads.as_millis().div_ceil(1_000) * 2);
-        return Err(format!(
-            "even without faults, reading all keys takes longer than `recovery` ({recovery}): try `recovery: {enough}s`"
-        ));
-    }
+    check_read_time(plan, &served)?;
     let has_ending = plan.template.as_ref().is_some_and(Template::has_ending);
     let listening =
         if has_ending && !plan.target.has_containers() { template::listening(cluster) } else { 0 };
@@ -157,6 +152,17 @@ pub async fn run<'p>(
     ending::last_tasks(cluster, plan, tasks, listening, main_drivers, host).await
 }
 
+fn check_read_time(plan: &Plan, served: &Served) -> Result<(), String> {
+    let reads = served.read_time * plan.timed_reads() as u64;
+    if reads > plan.recovery && plan.has_deadline() && plan.checks.contains(&Property::RECOVERY) {
+        let (recovery, enough) = (plan.recovery, reads.as_millis().div_ceil(1_000) * 2);
+        return Err(format!(
+            "even without faults, reading all keys takes longer than `recovery` ({recovery}): try `recovery: {enough}s`"
+        ));
+    }
+    Ok(())
+}
+
 /// Prepares links and disks for the faults from the index `new` on.
 fn announce(cluster: &Cluster, faults: &[PlannedFault], new: usize) {
     let first = faults.iter().position(|it| it.fault.affects_syncs());
@@ -219,11 +225,16 @@ impl Run<'_, '_> {
         self.driver.start(ready);
         while self.checkpoint(ready)? && self.work().await? == Pause::Checkpoint {}
         if let (Some(refusal), Some(_)) = (self.refusal.take(), &self.plan.target.server) {
-            let (node, began, (before, unfinished)) =
-                (refusal.node, self.first_refusal, Default::default());
-            let (stage, after) = (Stage::Reads, vec![refusal]);
-            self.cluster
-                .record(node, Samples { stage, began, settled: began, before, after, unfinished });
+            let node = refusal.node;
+            let samples = Samples {
+                stage: Stage::Reads,
+                began: self.first_refusal,
+                settled: self.first_refusal,
+                before: Vec::new(),
+                after: vec![refusal],
+                unfinished: BTreeSet::new(),
+            };
+            self.cluster.record(node, samples);
         }
         if self.hangs > 0 {
             self.cluster.record(NodeId(1), Note::ClientHung(self.hangs));
