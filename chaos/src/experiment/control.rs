@@ -10,6 +10,7 @@ use crate::check::{Outcome, Property, Violation, foremost, is_final};
 use crate::diagnostic::Diagnostic;
 use crate::facts::notes::Note;
 use crate::facts::probe::{Probe, Samples, Stage};
+use crate::faults::Fault;
 use crate::finding::{Case, Signature};
 use crate::plan::server::ClientRules;
 use crate::plan::{Plan, PlannedOperation};
@@ -46,8 +47,13 @@ pub(super) async fn refusal(lab: &Lab, case: &Case) -> Option<Doubt> {
     }
     let Refusal { operation, status, reason, since } = control::refusal(execution)?;
     let mut calm = with_margin(without_faults(case), execution);
-    // A session may have expired during a slow restart.
-    calm.duration = calm.duration.max(since.saturating_sub(execution.phases.ready?));
+    // A session may have expired during a slow restart. But the time of `idle` is a fault that the user has asked for.
+    let idle = plan.all_faults().filter_map(|fault| match fault {
+        Fault::Idle(idle) => Some(idle.time),
+        _ => None,
+    });
+    let elapsed = since.saturating_sub(execution.phases.ready? + idle.sum());
+    calm.duration = calm.duration.max(elapsed);
     calm.checks.extend(BTreeSet::from_iter(violated.iter().copied().chain([Property::RECOVERY])));
     // A limit that lifts in time does not explain a refusal that stays.
     if lab.context.world.is_deterministic() {
