@@ -421,6 +421,21 @@ fn the_sweep_and_new_seeds_truncate_responses_and_old_seeds_keep_their_plans() {
 }
 
 #[test]
+fn the_first_outages_share_a_run_and_only_the_one_that_failed_stops_growing() {
+    let edit = &|_: &Plan, progress: &mut Progress| {
+        if progress.entries.first().is_some_and(|name| name == "kill for 40s") {
+            (progress.episodes, progress.is_violated) = (vec![true], true);
+            progress.failed_in = progress.entries.first().cloned();
+        }
+    };
+    let campaign = Campaign::new("nodes: 1\nfaults: [kill: {}, pause: {}]", Exact, AUTO);
+    let (runs, _) = Campaign { edit, ..campaign }.complete();
+    let entries = runs.iter().map(|run| run.progress.entries.join(", "));
+    let outages = Vec::from_iter(entries.filter(|names| names.contains(" for ")));
+    assert_eq!(outages, ["kill for 40s, pause for 40s", "pause for 40s", "pause for 160s"]);
+}
+
+#[test]
 fn a_single_node_is_dead_for_minutes_too() {
     let campaign = Campaign::new("nodes: 1\nfaults: [kill: {}]", Exact, Scope::WHOLE);
     let (runs, _) = campaign.run(60);

@@ -2,6 +2,8 @@
 //!
 //! Systems compact, give up and expire at thresholds that chaos cannot know. So each amount is multiplied from run to run,
 //! and the cheapest next step goes first. All earlier steps together cost a third of the last.
+//!
+//! The first outages of a role share a run, like its other single conditions.
 
 use super::{Finished, PlanGenerator, Proposal};
 use crate::experiment::growth::FACTOR;
@@ -14,11 +16,13 @@ use crate::search::situation::{self, Data, Situation, Victim};
 use crate::search::state::State;
 use crate::search::{LIST, limits};
 use crate::world::WorldKind;
-use chaos_node::Nanos;
+use chaos_node::{Nanos, NodeId};
 use std::collections::BTreeSet;
 
 const NAME: &str = "amounts";
 pub(super) const FIRST_WRITES: u64 = 800;
+/// The number of first outages that fit into a run.
+const SHARED: u64 = 4;
 const FIRST_TIME: Nanos = Nanos::from_secs(40);
 /// A step that would cost more is left out, because it could exceed the CPU limit of a run.
 const MAX_COST: u64 = 10_000_000;
@@ -31,6 +35,17 @@ enum Amount {
     Window(usize, Nanos),
     /// Of the fault with this index.
     Outage(usize),
+}
+
+impl Amount {
+    /// The role whose other outages may share a run with its first step. Replicas need the whole run to catch up.
+    fn shared_role(self, state: &State) -> Option<NodeId> {
+        let Amount::Outage(index) = self else { return None };
+        let (fault, workload) = (&state.faults[index], &state.workload);
+        fault
+            .group()
+            .filter(|_| fault.has_episodes && (workload.target.has_roles() || workload.nodes == 1))
+    }
 }
 
 struct Ladder {
@@ -76,7 +91,12 @@ pub(super) fn open(state: &mut State, weight: u64) -> Option<Share> {
     for (amount, needed, most) in amounts {
         let steps = (0..if goes_beyond { most } else { needed }).map(|step| {
             let name = episodes(state, amount, step, 0).remove(0).name;
-            state.ledger.add(NAME, name, if step < needed { RUN } else { 0 })
+            let size = match step {
+                0 if amount.shared_role(state).is_some() => RUN / SHARED,
+                _ if step < needed => RUN,
+                _ => 0,
+            };
+            state.ledger.add(NAME, name, size)
         });
         ladders.push(Ladder { amount, steps: steps.collect(), measured: None });
     }
@@ -137,10 +157,22 @@ impl Amounts {
 
 impl PlanGenerator for Amounts {
     fn propose(&mut self, state: &State, seed: u64) -> Option<Proposal> {
-        let (_, ladder, step) = self.next(state, 0)?;
-        let episodes = episodes(state, ladder.amount, step, seed);
+        let (_, first, step) = self.next(state, 0)?;
+        let role = |ladder: &Ladder| {
+            let entry = &state.ledger[ladder.steps[0]];
+            let is_fresh = entry.status == Status::Pending && !entry.was_missed;
+            if is_fresh { ladder.amount.shared_role(state) } else { None }
+        };
+        let mut ladders = vec![first];
+        if role(first).is_some() {
+            let alike = self.0.iter().filter(|ladder| role(ladder) == role(first));
+            ladders = alike.take(SHARED as usize).collect();
+        }
+        let tries = ladders.iter().map(|ladder| ladder.steps[step]).collect();
+        let episodes = ladders.iter().flat_map(|ladder| episodes(state, ladder.amount, step, seed));
+        let episodes = Vec::from_iter(episodes);
         let (plan, data) = (situation::plan(state, &episodes, seed), episodes[0].situation.data);
-        Some(Proposal { data, ..Proposal::new(LIST, plan, Some(ladder.steps[step])) })
+        Some(Proposal { plan, strategy: LIST, parent: None, tries, data })
     }
 
     fn next_cost(&self, state: &State, mean: u64) -> Option<u64> {
@@ -153,11 +185,18 @@ impl PlanGenerator for Amounts {
             let Some(step) = ladder.steps.iter().position(|id| run.tries.contains(id)) else {
                 continue;
             };
-            ladder.measured = Some((step, progress.spent.cost));
+            let entry = &state.ledger[ladder.steps[step]];
+            // Another outage of the run may have kept it from a verdict.
+            if run.tries.len() > 1 && entry.status == Status::Pending {
+                continue;
+            }
+            let cost = progress.spent.cost / run.tries.len() as u64;
+            ladder.measured = Some((step, cost));
             // More of the same would only repeat the failure.
-            let has_failed = progress.is_violated || progress.episodes.is_empty();
+            let is_blamed = progress.failed_in.as_ref().is_none_or(|name| *name == entry.name);
+            let has_failed = (progress.is_violated && is_blamed) || progress.episodes.is_empty();
             for (ahead, id) in (0..).zip(&ladder.steps[step..]) {
-                let is_costly = progress.spent.cost * FACTOR.pow(ahead) > MAX_COST;
+                let is_costly = cost * FACTOR.pow(ahead) > MAX_COST;
                 if state.ledger.is_pending(*id) && (has_failed || is_costly) {
                     state.ledger.set(*id, Status::Missed);
                 }
