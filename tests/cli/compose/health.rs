@@ -28,6 +28,13 @@ fn an_exit_with_0_is_that_of_a_job_only_if_it_needs_no_fault() {
 }
 
 #[test(slow, needs(Kernel, Program(BUSYBOX)))]
+fn a_container_that_listens_late_is_waited_for() {
+    beside_db("sleep 200; exec httpd -f -p 80", "ports: [80]").run(OUTAGE, "--exact").code(0);
+    let ended = beside_db("sleep 9999", "ports: [80]").run(OUTAGE, "--exact").code(2);
+    assert!(ended.words().contains("raise `patience`"), "{ended}");
+}
+
+#[test(slow, needs(Kernel, Program(BUSYBOX)))]
 fn a_job_that_logs_an_error_must_be_declared() {
     let script = "echo CRITICAL no broker";
     let ended = beside_db(script, "").run(RESTART, "--exact").code(2);

@@ -49,11 +49,11 @@ pub struct Refusal {
 pub fn refusal(execution: &Recorded) -> Option<Refusal> {
     let [operations, last] = [Stage::Operations, Stage::Reads]
         .map(|stage| Samples::of(execution, stage).map(|(_, samples)| samples));
-    let mut lost = operations.as_ref().map(Samples::lost).unwrap_or_default();
-    let since = if lost.is_empty() { last.as_ref()?.began } else { operations.as_ref()?.began };
-    if lost.is_empty() {
-        lost.extend(&last.as_ref()?.after);
-    }
+    let lost = operations.as_ref().map(|samples| (samples.began, samples.lost()));
+    let (since, lost) = match lost {
+        Some((since, lost)) if !lost.is_empty() => (since, lost),
+        _ => last.as_ref().map(|last| (last.began, Vec::from_iter(&last.after)))?,
+    };
     let mut first = None;
     for loss in lost {
         match (loss.probe.clone(), loss.outcome.clone()) {

@@ -17,6 +17,12 @@ struct Message<'a> {
     has_arrived: bool,
 }
 
+impl Message<'_> {
+    fn shows_recovery(&self) -> bool {
+        self.follows_faults && self.has_arrived
+    }
+}
+
 /// The execution as this property must see it.
 pub(crate) fn apply<'a>(
     plan: &Plan,
@@ -27,8 +33,9 @@ pub(crate) fn apply<'a>(
     {
         return Cow::Borrowed(execution);
     }
-    let (mut optional, works) = (BTreeMap::new(), has_delivered(execution));
-    for Message { send, follows_faults, has_arrived } in accepted(execution) {
+    let (mut optional, messages) = (BTreeMap::new(), accepted(execution));
+    let works = messages.iter().any(Message::shows_recovery);
+    for Message { send, follows_faults, has_arrived } in messages {
         if !follows_faults || (works && !has_arrived) {
             optional.extend(send.ok().map(|end| (end.index, send.call.value.clone())));
         }
@@ -44,7 +51,7 @@ pub(crate) fn apply<'a>(
 
 /// Whether a queue that may lose messages has shown that it works after the faults.
 pub fn has_delivered(execution: &Execution) -> bool {
-    accepted(execution).iter().any(|message| message.follows_faults && message.has_arrived)
+    accepted(execution).iter().any(Message::shows_recovery)
 }
 
 pub(super) fn excused(execution: &Execution) -> Excused {

@@ -1,8 +1,9 @@
 //! Boots a cluster: starts its nodes, and waits until they serve or says why they do not.
 
+use super::boot_faults::{self, is_disturbed};
 use super::probe::{ProbeWrites, Prober, Served};
 use super::transport::Transport;
-use super::{boot_faults, election, setup, slow_start, startup, suite, suspects, template};
+use super::{election, setup, slow_start, startup, suite, suspects, template};
 use crate::process::Arena;
 use crate::process::cluster::context::TICK;
 use crate::process::cluster::nodes::{Disk, Node, log_end};
@@ -120,11 +121,6 @@ async fn set_up(cluster: &mut Cluster) -> Result<Nanos, String> {
         suite::record(cluster, &command).await.inspect_err(|_| suspects::report(cluster))?;
     }
     Ok(cluster.now() - began)
-}
-
-/// Whether a fault hit the boot. A cluster that does not serve then has failed to recover from it.
-pub(super) fn is_disturbed(cluster: &Cluster) -> bool {
-    cluster.faults.startup().iter().any(|fault| fault.applied.is_some())
 }
 
 /// Waits until the cluster serves, with the result of [`boot`]. Its time limit counts from `since`.

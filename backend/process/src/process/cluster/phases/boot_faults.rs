@@ -12,6 +12,11 @@ use tokio::time::sleep;
 
 const POLL: Nanos = Nanos::from_millis(2);
 
+/// Whether a fault hit the boot. A cluster that does not serve then has failed to recover from it.
+pub(super) fn is_disturbed(cluster: &Cluster) -> bool {
+    cluster.faults.startup().iter().any(|fault| fault.applied.is_some())
+}
+
 /// All nodes have started. Returns when the faults are over. None is injected if a node exits or does not listen.
 pub(super) async fn inject_all(cluster: &mut Cluster) -> Result<(), String> {
     let (site, habits) =

@@ -224,7 +224,7 @@ impl Run<'_, '_> {
         let ready = self.cluster.now();
         self.driver.start(ready);
         while self.checkpoint(ready)? && self.work().await? == Pause::Checkpoint {}
-        if let (Some(refusal), Some(_)) = (self.refusal.take(), &self.plan.target.server) {
+        if let Some(refusal) = self.refusal.take() {
             let node = refusal.node;
             let samples = Samples {
                 stage: Stage::Reads,

@@ -2,7 +2,7 @@
 //!
 //! A node that listens and does not serve is more likely described wrongly, so it gets no such time.
 
-use super::boot::is_disturbed;
+use super::boot_faults::is_disturbed;
 use super::template::{listening, listens};
 use crate::process::cluster::nodes::Node;
 use crate::process::cluster::state::Cluster;

@@ -171,6 +171,7 @@ impl Transport {
         | Attempt::Declined(reason)
         | Attempt::Unexplained(reason)
         | Attempt::Answered(Reply::Fail(reason) | Reply::Info(reason)) = &attempt
+            && self.site.spec.target.server.is_some()
             && Outcome::may_be_refusal(self.status)
         {
             let outcome = Outcome::Refused { reason: reason.clone(), status: self.status };
