@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 
-const VERSIONS: [&str; 5] = ["cf0f6e1", "210cc40", "d423be8d", "fb16be2d", "db2eda94"];
+const VERSIONS: [&str; 6] = ["cf0f6e1", "210cc40", "d423be8d", "fb16be2d", "db2eda94", "abeb2777"];
 /// Those that saved runs of real processes.
 const LATER_VERSIONS: [&str; 2] = ["210cc40", "d423be8d"];
 
@@ -64,12 +64,13 @@ fn saved_failures_come_back() {
 
 #[test]
 fn a_stored_measurement_verifies_a_fix() {
-    let home = saved("db2eda94");
-    assert!(home.chaos(&["replay", "run", "--verify"]).code(1).out.contains("✗ not fixed"));
-    let workload = fs::read_to_string(home.path().join("small.yaml")).expect("a workload");
-    home.write("small.yaml", &workload.replace(", mutant: ack-before-sync", ""));
-    let ended = home.chaos(&["run", "small.yaml", "--sim", "--seed", "1"]).code(0);
-    assert!(ended.out.contains("✓ fixed"), "{ended}");
+    for home in ["db2eda94", "abeb2777"].map(saved) {
+        assert!(home.chaos(&["replay", "run", "--verify"]).code(1).out.contains("✗ not fixed"));
+        let workload = fs::read_to_string(home.path().join("small.yaml")).expect("a workload");
+        home.write("small.yaml", &workload.replace(", mutant: ack-before-sync", ""));
+        let ended = home.chaos(&["run", "small.yaml", "--sim", "--seed", "1"]).code(0);
+        assert!(ended.out.contains("✓ fixed"), "{ended}");
+    }
 }
 
 #[test]
