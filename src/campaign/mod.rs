@@ -113,6 +113,7 @@ impl Campaign {
                 }
                 results.recalled(run);
             }
+            findings::recall_shrunk(journal, &self.spec, &mut results);
         }
         match agent {
             None => {

@@ -190,6 +190,25 @@ fn a_full_disk_stops_a_campaign_at_once_and_with_more_room_it_goes_on() {
 }
 
 #[test]
+fn a_resumed_campaign_shrinks_only_what_it_has_not_shrunk() {
+    let home = home();
+    let first = home.chaos(&["run", "w.yaml", "--sim", "--seed", "1", "-n", "20"]).code(1);
+    let campaign = home.campaign("reports");
+    let folder = campaign.strip_prefix(home.path()).expect("below").display().to_string();
+    let replay = first.replay();
+    let shrunk = replay.split(' ').find(|word| word.starts_with(&folder)).expect("a folder");
+    let history = home.path().join(shrunk).join("history.jsonl");
+    let written = || fs::metadata(&history).and_then(|file| file.modified()).expect("a history");
+    let before = written();
+    assert_eq!(home.chaos(&["run", "--resume", &folder]).code(1).replay(), replay);
+    assert_eq!(written(), before);
+
+    fs::remove_dir_all(home.path().join(shrunk)).expect("a counterexample");
+    assert_eq!(home.chaos(&["run", "--resume", &folder]).code(1).replay(), replay);
+    assert!(written() > before);
+}
+
+#[test]
 fn a_budget_or_a_failure_ends_an_endless_campaign() {
     let home = home();
     let ended = home.chaos(&["run", "calm.yaml", "--sim", "--budget", "3s", "-j", "1"]).code(0);

@@ -3,7 +3,9 @@
 mod causes;
 mod elsewhere;
 mod examiner;
+mod recalled;
 mod shrinking;
 mod subject;
 
 pub(super) use examiner::Examiner;
+pub(super) use recalled::recall_shrunk;

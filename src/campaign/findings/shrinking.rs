@@ -6,7 +6,7 @@ use super::examiner::Examiner;
 use super::subject::Subject;
 use crate::campaign::store::results::Results;
 use crate::campaign::worlds::shown::Shown;
-use crate::record::{CampaignEvent, ShrunkRun, State};
+use crate::record::{CampaignEvent, Finding, ShrunkRun, State};
 use crate::report::folder::{SHRUNK, link_shrunk};
 use crate::report::reproducer::Reproducer;
 use chaos::check::foremost;
@@ -29,18 +29,17 @@ use std::sync::Mutex;
 impl Examiner<'_> {
     /// Shrinking may show that two findings are one, so the list is read again after each.
     pub fn shrink_findings(&self, results: &mut Results) {
+        // One example is enough for a violation that is expected.
+        let key = |finding: &Finding<'_>| match finding.state {
+            State::New => finding.id.to_string(),
+            _ => finding.id.property().to_owned(),
+        };
         let mut done = BTreeSet::new();
         for _ in 0..MAX_FINDINGS {
             let mut findings = results.so_far().findings();
-            findings.retain(|it| it.shrunk.is_none() && !matches!(it.state, State::Accepted(_)));
-            // One example is enough for a violation that is expected.
-            let next = findings.iter().find(|it| {
-                done.insert(if it.state == State::New {
-                    it.id.to_string()
-                } else {
-                    it.id.property().to_owned()
-                })
-            });
+            findings.retain(|finding| !matches!(finding.state, State::Accepted(_)));
+            done.extend(findings.iter().filter(|finding| finding.shrunk.is_some()).map(key));
+            let next = findings.iter().find(|finding| done.insert(key(finding)));
             match next.map(Subject::of) {
                 // An interrupted search still saves its result.
                 Some(subject) if !self.interrupt.is_set() || subject.cause.is_shrunk => {
