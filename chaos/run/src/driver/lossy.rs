@@ -1,7 +1,7 @@
 //! The drain of a system that may lose messages.
 //!
 //! It must deliver new ones after the faults, but may lose all of them until its consumers have reconnected. So each pause
-//! of the drain begins with a new message, until several have arrived.
+//! of the drain begins with a new message for each queue that has delivered none, and continues until several have arrived.
 
 use chaos_node::behaviour::{Outcome, Route, Step, Turn, Workflow};
 use chaos_node::{Nanos, Op, Operation, Profile, Rng, Value, Values};
@@ -20,9 +20,12 @@ struct Lossy {
     rng: Rng,
     is_draining: bool,
     /// The messages since the faults.
-    sent: Vec<Value>,
-    /// The message that is under way, and the pause that follows it.
-    sending: Option<(Op, Nanos)>,
+    sent: Vec<Op>,
+    /// The message that is under way.
+    sending: Option<Op>,
+    /// The queues that get a message next, and the pause that follows those.
+    due: Vec<Value>,
+    pause: Nanos,
 }
 
 /// Leaves the workflow as it is, unless the plan may lose messages and checks its recovery.
@@ -41,37 +44,54 @@ pub(super) fn wrap(inner: Box<dyn Workflow>, plan: &Plan, profile: &Profile) -> 
         is_draining: false,
         sent: Vec::new(),
         sending: None,
+        due: Vec::new(),
+        pause: Nanos::ZERO,
     })
+}
+
+impl Lossy {
+    fn queues_to_try(&self, keys: &[Value]) -> Vec<Value> {
+        let arrived = self.sent.iter().filter(|message| self.inner.is_finished(&message.value));
+        let arrived = Vec::from_iter(arrived.map(|message| &message.key));
+        let mut queues = Vec::from_iter(keys.iter().filter(|key| !arrived.contains(key)).cloned());
+        if queues.is_empty() && arrived.len() < ARRIVALS {
+            queues.extend(keys.first().cloned());
+        }
+        queues
+    }
+
+    fn send_or_pause(&mut self) -> Step {
+        let Some(key) = self.due.pop() else { return Step::Wait(self.pause) };
+        let value = (self.write.argument)(&mut self.values, &mut self.rng);
+        let op = Op { f: self.write.f.to_owned(), key, value };
+        self.sending = Some(op.clone());
+        Step::Send(op, Route::AsPlanned)
+    }
 }
 
 impl Workflow for Lossy {
     fn begin(&mut self, turn: &mut Turn<'_>, op: &Op) -> Step {
         if turn.is_healed && op.f == self.write.f {
-            self.sent.push(op.value.clone());
+            self.sent.push(op.clone());
         }
         self.inner.begin(turn, op)
     }
 
     fn resume(&mut self, turn: &mut Turn<'_>, outcome: Outcome<'_>) -> Step {
-        if let Some((op, pause)) = self.sending.take() {
+        if let Some(op) = self.sending.take() {
             if matches!(outcome, Outcome::Ok { .. }) {
                 self.inner.add_work(&op);
-                self.sent.push(op.value);
+                self.sent.push(op);
             }
-            return Step::Wait(pause);
+            return self.send_or_pause();
         }
-        let step = self.inner.resume(turn, outcome);
-        if let (Step::Wait(pause), Some(key)) = (&step, turn.keys.first())
-            && self.is_draining
-            && *pause > Nanos::ZERO
-            && self.sent.iter().filter(|message| self.inner.is_finished(message)).count() < ARRIVALS
-        {
-            let value = (self.write.argument)(&mut self.values, &mut self.rng);
-            let op = Op { f: self.write.f.to_owned(), key: key.clone(), value };
-            self.sending = Some((op.clone(), *pause));
-            return Step::Send(op, Route::AsPlanned);
+        match self.inner.resume(turn, outcome) {
+            Step::Wait(pause) if self.is_draining && pause > Nanos::ZERO => {
+                (self.due, self.pause) = (self.queues_to_try(turn.keys), pause);
+                self.send_or_pause()
+            }
+            step => step,
         }
-        step
     }
 
     fn drains(&self) -> bool {

@@ -102,8 +102,33 @@ fn a_lossy_queue_gets_new_messages_until_one_arrives() {
                 })
             });
             assert_eq!(found, expected, "{write}, {deaf_for} s");
-            assert!(sent < 150, "{sent}");
+            assert!(sent < 100 * plan.final_reads.len(), "{sent}");
         }
+    }
+}
+
+#[test]
+fn each_lossy_queue_must_deliver_again() {
+    let mut plan = Plan {
+        allowed_loss: Some(AllowedLoss::Messages),
+        ..plan(QUEUE, "enqueue", Property::QUEUE_DELIVERY)
+    };
+    plan.final_reads.push("late".into());
+    for (deaf_for, expected) in [(100, "Valid"), (9999, "message-lost")] {
+        let (mut messages, mut has_lost) = (Vec::<Op>::new(), false);
+        let found = verdict(&plan, QUEUE, |Call { op, since_faults, .. }| {
+            if op.f == "enqueue" {
+                let is_deaf = op.key == "late".into()
+                    && since_faults.is_some_and(|time| time < Nanos::from_secs(deaf_for));
+                // One loss of any queue makes the drain wait.
+                let is_lost = is_deaf || (since_faults.is_some() && !has_lost);
+                has_lost |= is_lost;
+                messages.extend((!is_lost).then(|| op.clone()));
+            }
+            let oldest = messages.iter().position(|kept| op.f == "dequeue" && kept.key == op.key);
+            Reply::Ok(oldest.map_or(Value::Nil, |index| messages.remove(index).value))
+        });
+        assert_eq!(found, expected, "{deaf_for} s");
     }
 }
 

@@ -1,5 +1,5 @@
-//! `at_most_once`: any message or job may be lost. No message is made up or delivered twice, and at least one of those
-//! that are sent after the faults arrives.
+//! `at_most_once`: any message or job may be lost. No message is made up or delivered twice, and of those that
+//! a queue gets after the faults, at least one arrives.
 //!
 //! The usual properties decide that, after each message that need not arrive has got an unknown outcome.
 
@@ -17,12 +17,6 @@ struct Message<'a> {
     has_arrived: bool,
 }
 
-impl Message<'_> {
-    fn shows_recovery(&self) -> bool {
-        self.follows_faults && self.has_arrived
-    }
-}
-
 /// The execution as this property must see it.
 pub(crate) fn apply<'a>(
     plan: &Plan,
@@ -33,9 +27,12 @@ pub(crate) fn apply<'a>(
     {
         return Cow::Borrowed(execution);
     }
-    let (mut optional, messages) = (BTreeMap::new(), accepted(execution));
-    let works = messages.iter().any(Message::shows_recovery);
+    let (mut optional, messages) = (BTreeMap::new(), sent(execution));
+    let working = working_queues(&messages);
     for Message { send, follows_faults, has_arrived } in messages {
+        // Without a baseline, the drain sends no further messages, so a queue may have lost its only one.
+        let works = working.contains(&send.key())
+            || (plan.baseline.operations.is_empty() && !working.is_empty());
         if !follows_faults || (works && !has_arrived) {
             optional.extend(send.ok().map(|end| (end.index, send.call.value.clone())));
         }
@@ -49,14 +46,23 @@ pub(crate) fn apply<'a>(
     Cow::Owned(execution)
 }
 
-/// Whether a queue that may lose messages has shown that it works after the faults.
+/// Whether each queue that was used after the faults has shown that it works.
 pub fn has_delivered(execution: &Execution) -> bool {
-    accepted(execution).iter().any(Message::shows_recovery)
+    let messages = sent(execution);
+    let working = working_queues(&messages);
+    let mut recent = messages.iter().filter(|message| message.follows_faults);
+    !working.is_empty() && recent.all(|message| working.contains(&message.send.key()))
+}
+
+fn working_queues(messages: &[Message<'_>]) -> BTreeSet<Value> {
+    let arrived = messages.iter().filter(|message| message.follows_faults && message.has_arrived);
+    arrived.map(|message| message.send.key()).collect()
 }
 
 pub(super) fn excused(execution: &Execution) -> Excused {
     // For each queue that has delivered again, its losses since the last arrival. Those may only be late.
-    let (all, mut missing, mut without_fault) = (accepted(execution), BTreeMap::new(), 0);
+    let (mut all, mut missing, mut without_fault) = (sent(execution), BTreeMap::new(), 0);
+    all.retain(|message| message.send.ok().is_some());
     for message in all.iter().filter(|message| message.follows_faults) {
         if message.has_arrived {
             without_fault += missing.insert(message.send.key(), 0).unwrap_or(0);
@@ -73,8 +79,8 @@ pub(super) fn excused(execution: &Execution) -> Excused {
     }
 }
 
-/// In the order of their calls.
-fn accepted(execution: &Execution) -> Vec<Message<'_>> {
+/// In the order of their calls, whatever their outcome.
+fn sent(execution: &Execution) -> Vec<Message<'_>> {
     let mut operations = Timeline::of(execution).operations;
     let has_acks = operations.iter().any(|operation| operation.call.f == "ack");
     let arrival =
@@ -84,9 +90,10 @@ fn accepted(execution: &Execution) -> Vec<Message<'_>> {
             _ => None,
         };
     let arrived: BTreeSet<_> = operations.iter().filter_map(arrival).collect();
-    operations.retain(|send| ["enqueue", "submit"].contains(&&*send.call.f) && send.ok().is_some());
+    operations.retain(|send| ["enqueue", "submit"].contains(&&*send.call.f));
     // A workload without faults sends none at its end.
-    let last = operations.last().map_or(0, |send| send.call.time.0);
+    let last = operations.iter().rfind(|send| send.ok().is_some());
+    let last = last.map_or(0, |send| send.call.time.0);
     let healed = execution.phases.healed.filter(|healed| healed.0 <= last).unwrap_or_default();
     Vec::from_iter(operations.into_iter().map(|send| Message {
         send,
