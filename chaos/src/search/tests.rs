@@ -428,11 +428,12 @@ fn the_first_outages_share_a_run_and_only_the_one_that_failed_stops_growing() {
             progress.failed_in = progress.entries.first().cloned();
         }
     };
-    let campaign = Campaign::new("nodes: 1\nfaults: [kill: {}, pause: {}]", Exact, AUTO);
-    let (runs, _) = Campaign { edit, ..campaign }.complete();
+    let campaign = Campaign::new("nodes: 1\nfaults: [kill: {}, pause: {}]", Exact, Scope::WHOLE);
+    let (runs, _) = Campaign { edit, ..campaign }.run(150);
     let entries = runs.iter().map(|run| run.progress.entries.join(", "));
     let outages = Vec::from_iter(entries.filter(|names| names.contains(" for ")));
-    assert_eq!(outages, ["kill for 40s, pause for 40s", "pause for 40s", "pause for 160s"]);
+    assert_eq!(outages[..3], ["kill for 40s, pause for 40s", "pause for 40s", "pause for 160s"]);
+    assert!(!outages.contains(&"kill for 160s".to_owned()), "{outages:?}");
 }
 
 #[test]

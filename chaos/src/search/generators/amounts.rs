@@ -12,7 +12,7 @@ use crate::plan::AllowedLoss;
 use crate::search::ledger::{EntryId, RUN, Status};
 use crate::search::listed::ListedFault;
 use crate::search::schedule::Share;
-use crate::search::situation::{self, Data, Situation, Victim};
+use crate::search::situation::{self, Data, Load, Situation, Victim};
 use crate::search::state::State;
 use crate::search::{LIST, limits};
 use crate::world::WorldKind;
@@ -133,6 +133,10 @@ fn episodes(state: &State, amount: Amount, step: usize, seed: u64) -> Vec<situat
     } else if let Amount::Window(..) = amount {
         episodes[0].name += " since a restart";
         episodes[0].situation.data = Data::Tiny;
+        // A request after the wait could make the store flush.
+        for episode in &mut episodes {
+            episode.situation.load = Load::Idle;
+        }
     }
     episodes[0].needs_victim = !state.workload.target.has_roles();
     episodes

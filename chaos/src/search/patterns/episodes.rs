@@ -114,6 +114,12 @@ impl Run<'_> {
                 let writes = self.writes(count);
                 self.builder.work(writes, at);
             }
+            // Only a write that no later one replaces shows whether the store has flushed by itself.
+            Data::Aged(time) if self.load == Load::Idle => {
+                let write = self.builder.lasting_writes(1);
+                self.builder.work(write, at);
+                self.builder.wait(time);
+            }
             Data::Aged(time) => {
                 self.builder.wait(time);
                 // The fault could repair what idleness has broken.
