@@ -50,7 +50,7 @@ pub(super) enum Command {
     Serve(ServeArgs),
     /// Print the events of a saved run, one column per node
     Logs(LogsArgs),
-    /// Write a saved run for Perfetto, Jepsen, Porcupine or ShiViz
+    /// Write saved results for another tool, such as Perfetto, Jepsen or Wireshark
     Export(ExportArgs),
     /// Reduce a failing run to the few events that matter
     Shrink(ShrinkArgs),

@@ -24,7 +24,7 @@ use chaos::crash_reports::matching_form;
 use chaos::election;
 use chaos::plan::TargetPlan;
 use chaos::plan::own::NO_API;
-use chaos::plan::server::{ClientRules, Mistake, NAME, ServerPlan, User};
+use chaos::plan::server::{ClientRules, Mistake, NAME, PYTHON_UNBUFFERED, ServerPlan, User};
 use chaos::plan::template::Templates;
 use chaos_node::behaviour::Api;
 use chaos_node::{
@@ -136,9 +136,10 @@ impl Server {
         node.env
             .extend(antithesis::environment(&antithesis::directory(at), antithesis::Writer::Node));
         let role = self.plan.role_of(at.node);
-        // Python holds back what it prints into a pipe, and a kill would lose it. The output of a Maelstrom node is its protocol.
-        let node = match self.plan.client != ClientRules::Maelstrom {
-            true => node.env("PYTHONUNBUFFERED", "1"),
+        // Python holds back what it prints into a pipe, and a kill would lose it. The output of a Maelstrom node is its protocol,
+        // and a redirected one may be data.
+        let node = match self.plan.client != ClientRules::Maelstrom && !redirects_output(run) {
+            true => node.env("PYTHONUNBUFFERED", PYTHON_UNBUFFERED),
             false => node,
         };
         let user = role.map_or(self.plan.user, |role| role.user);
@@ -425,6 +426,14 @@ impl System for Server {
     }
 }
 
+/// Whether the last command of a script sends its standard output to a file.
+fn redirects_output(script: &str) -> bool {
+    let last = script.trim().rsplit([';', '\n']).flat_map(|line| line.rsplit("&&")).next();
+    let command = last.unwrap_or_default().replace(">>", ">");
+    let mut arrows = command.match_indices('>');
+    arrows.any(|(at, _)| !command[..at].ends_with(" 2") && !command[at..].starts_with(">&"))
+}
+
 /// Lets a simple command take the place of its shell, so that faults meet the program itself.
 fn direct(command: &str) -> String {
     let first = command.split_whitespace().next().unwrap_or_default();
@@ -433,5 +442,20 @@ fn direct(command: &str) -> String {
     match is_program && !command.contains([';', '&', '|', '(', '{', '\n', '=']) {
         true => format!("exec {command}"),
         false => command.to_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::redirects_output;
+
+    #[test]
+    fn only_the_standard_output_of_the_last_command_counts_as_redirected() {
+        for script in ["a > log", "b; exec a >>log 2>&1\n", "b && a 1> log", "a --n2> log"] {
+            assert!(redirects_output(script), "{script}");
+        }
+        for script in ["a", "a 2>> log", "a >&2", "b > conf && a", "b > conf\na 2>&1 | c"] {
+            assert!(!redirects_output(script), "{script}");
+        }
     }
 }

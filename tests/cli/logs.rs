@@ -96,6 +96,40 @@ fn a_program_that_cannot_be_flushed_is_named_and_tried_with_a_terminal() {
 }
 
 #[test(slow, needs(Kernel, Python))]
+fn an_election_is_not_blamed_for_a_line_that_is_still_in_a_buffer() {
+    for (words, code) in [("resigns", 2), ("stays", 1)] {
+        let home = Home::with(&format!(
+            "target: {{ run: '/usr/bin/python3 -S node.py {words}', leader: elected, steps_down: resigns }}\nnodes: 2\n\
+             steps: [inject: {{ fault: {{ pause: {{ lasts: 100ms }} }}, nodes: [n1] }}, wait: 4s]"
+        ));
+        home.write(
+            "node.py",
+            "import os, sys, time\nlog, is_first = open('/dev/stdout', 'a'), os.environ['CHAOS_ID'] == 'n1'\n\
+             time.sleep(0 if is_first else 3)\nprint('elected', file=sys.stderr)\ntime.sleep(2)\n\
+             print(sys.argv[1] if is_first else '', file=log)\ntime.sleep(9999)",
+        );
+        let ended = home.uncached("run w.yaml --exact --no-shrink", &[]).code(code);
+        assert!(code == 1 || ended.words().contains("passes with a terminal"), "{ended}");
+    }
+}
+
+#[test(slow, needs(Kernel, Python))]
+fn output_that_is_redirected_into_a_file_keeps_its_buffer() {
+    let python = "/usr/bin/python3 -S -c 'import os; print(1); os._exit(0)' > $CHAOS_DATA/out";
+    let perl = "perl -MPOSIX -e 'print 1; _exit(0)' > $CHAOS_DATA/out";
+    for (program, expected) in
+        [(python, "empty"), (perl, "empty"), (&format!("PYTHONUNBUFFERED=1 {python}"), "written")]
+    {
+        let home = Home::with(&format!(
+            "target: {{ run: sh node, leader: {expected}, steps_down: never }}\nnodes: 1\nduration: 100ms\nfaults: []\nchecks: [no-crash]"
+        ));
+        let report = "[ -s $CHAOS_DATA/out ] && echo written || echo empty; sleep 9999";
+        home.write("node", &format!("{program}\n{report}"));
+        home.uncached("run w.yaml --exact", &[]).code(0);
+    }
+}
+
+#[test(slow, needs(Kernel, Python))]
 fn a_terminal_does_not_help_a_program_behind_a_pipe() {
     let node = format!("{PYTHON} /dev/stdout | cat");
     let ended = forbidding("in term 2", &node, ", terminal: true", &["--exact"]).code(0);

@@ -397,7 +397,7 @@ diagnostics! {
 
     /// A program is linked statically, has cleared its variables or has a second stream such as `/dev/stdout`, so chaos could not make it flush each line.
     Warning "log-buffered" LogBuffered { program: String }
-    => ("`{program}` may keep its output in a buffer, where `never_logged` does not see it"),
+    => ("`{program}` may keep its output in a buffer, where the patterns for its log do not see it"),
     fix: "Add `terminal: true` to the target, and put no pipe behind that program. If it flushes by itself, add `terminal: false`";
 
     /// Locks were refused between their release and the end of their lease, and none was granted in that time.

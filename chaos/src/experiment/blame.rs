@@ -1,7 +1,7 @@
 //! What every execution goes through before its failures count: the controls, and then the accepted findings.
 
 use super::lab::Lab;
-use super::{acceptance, control, expiry, jobs};
+use super::{acceptance, control, expiry, jobs, terminal};
 use crate::check::Verdict;
 use crate::diagnostic::Diagnostic;
 use crate::finding::Case;
@@ -19,8 +19,13 @@ pub(super) async fn settle(lab: &Lab, case: Case) -> (Case, Vec<Diagnostic>) {
             }
         }
     }
+    let refusal = match control::refusal(lab, &case).await {
+        None => control::login(lab, &case).await,
+        doubt => doubt,
+    };
     let doubts = [
-        control::refusal(lab, &case).await,
+        refusal,
+        terminal::control(lab, &case).await,
         control::hang(lab, &case).await,
         control::concurrency(lab, &case).await,
     ];

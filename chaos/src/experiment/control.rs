@@ -6,13 +6,14 @@ use super::lab::{Lab, Purpose};
 use super::vary::on_behalf_of;
 use crate::check::PropertyExt;
 use crate::check::control::{self, Cause, Diagnosis, Refusal};
-use crate::check::{Outcome, Property, Violation, foremost, is_final};
+use crate::check::{Outcome, Property, Status, Violation, foremost, is_final};
 use crate::diagnostic::Diagnostic;
 use crate::facts::notes::Note;
 use crate::facts::probe::{Probe, Samples, Stage};
 use crate::faults::Fault;
 use crate::finding::{Case, Signature};
 use crate::plan::server::ClientRules;
+use crate::plan::setup::SetupStep;
 use crate::plan::{Plan, PlannedOperation};
 use chaos_checker::EventType;
 use chaos_node::Nanos;
@@ -77,6 +78,40 @@ pub(super) async fn refusal(lab: &Lab, case: &Case) -> Option<Doubt> {
         "an operation was refused after the faults, and its control is inconclusive: {trouble}"
     );
     Some(Doubt { properties: violated, reason, diagnostic: None })
+}
+
+/// A session may end with a restart, and chaos cannot recognize every login. So unless the workload says which steps log in,
+/// a refusal is blamed only if it does not help to repeat those that capture a value.
+pub(super) async fn login(lab: &Lab, case: &Case) -> Option<Doubt> {
+    let (violated, setup) = (awaited(case), &case.plan.target.server.as_ref()?.setup);
+    let is_expected = lab.context.expected.is_some_and(|expected| violated.contains(&expected));
+    let is_stated = setup.iter().any(|step| step.detailed().login.is_some());
+    if violated.is_empty() || is_expected || is_stated {
+        return None;
+    }
+    let Refusal { operation, status, reason, .. } = control::refusal(&case.execution)?;
+    let mut plan = case.plan.clone();
+    for step in &mut plan.target.server.as_mut()?.setup {
+        if let SetupStep::Detailed(step) = step
+            && !step.capture.is_empty()
+            && (step.run.is_none() || step.node.is_none())
+        {
+            step.login = Some(true);
+        }
+    }
+    if plan == case.plan || !matches!(status, None | Some(401 | 403)) {
+        return None;
+    }
+    let trial = lab.execute(Purpose::Control, on_behalf_of(&case.plan, "control", plan)).await?;
+    let reason = format!(
+        "`{operation}` is refused after the faults, unless the steps of `setup` that capture a value are repeated: {reason}. \
+         If they log in, give them `login: true`. If that value must outlive the faults, give them `login: false`"
+    );
+    (trial.status() == Status::Valid).then_some(Doubt {
+        properties: violated,
+        reason,
+        diagnostic: None,
+    })
 }
 
 /// A run also retries, checks its health and waits for restarts. So its control reads more, and lasts half as long again.

@@ -1,17 +1,18 @@
-//! The search leaves a store without requests for minutes, in which a correct one may let its data expire.
+//! The runs that the search writes may last for minutes, in which a correct store may let its data expire.
 //!
-//! So data that is missing after such a pause is blamed only if a control keeps it, which has the same pause and no fault.
+//! So old data that is missing is blamed only if a control without faults keeps its data for as long.
 
 use super::control::without_faults;
 use super::lab::{Lab, Purpose};
 use crate::check::{Violation, foremost};
 use crate::faults::Fault;
 use crate::finding::{Case, Id};
-use chaos_checker::EventType;
 use chaos_node::Nanos;
 
-/// An ordinary outage may last this long, so a system under test must keep its data for that time.
-const MIN_PAUSE: Nanos = Nanos::from_secs(30);
+/// An ordinary run may last this long, so a system under test must keep its data for that time.
+const MIN_AGE: Nanos = Nanos::from_secs(10);
+/// The final reads follow the end of the faults by about this time.
+const MARGIN: Nanos = Nanos::from_secs(1);
 /// The operations of each client in the control.
 const OPERATIONS: usize = 4;
 
@@ -22,36 +23,32 @@ pub(super) async fn excuse(lab: &Lab, case: Case) -> Case {
     if tests_expiry || case.plan.lineage.is_none() || case.plan.has_written_steps() {
         return case;
     }
-    let Some((&Violation { property, .. }, pause)) = loss_after_pause(&case) else { return case };
+    let Some((&Violation { property, .. }, age)) = old_loss(&case) else { return case };
     let mut plan = without_faults(&case);
-    (plan.duration, plan.checks) = (pause, vec![property]);
+    (plan.duration, plan.checks) = (age + MARGIN, vec![property]);
     for client in &mut plan.clients {
         client.operations.truncate(OPERATIONS);
         for operation in &mut client.operations {
             operation.at = Nanos::ZERO;
         }
     }
-    if lab.execute(Purpose::Expiry, plan).await.as_ref().and_then(loss_after_pause).is_none() {
+    if lab.execute(Purpose::Expiry, plan).await.as_ref().and_then(old_loss).is_none() {
         return case;
     }
-    let reason = "data is gone after minutes without requests, even without a fault. If it expires by design, \
+    let reason = "data is gone after a while, even without a fault. If it expires by design, \
                   raise its lifetime to an hour. Otherwise that is a bug";
     case.doubting(&[property], reason, &lab.context.accepted)
 }
 
-/// The first violation if it is missing data, and the longest time before it in which no operation succeeded.
-fn loss_after_pause(
-    Case { outcomes, failures, execution, .. }: &Case,
-) -> Option<(&Violation, Nanos)> {
+/// The first violation if it is missing data, and the age of that data.
+fn old_loss(Case { outcomes, failures, execution, .. }: &Case) -> Option<(&Violation, Nanos)> {
     let violation = foremost(outcomes)
         .filter(|_| failures.first().is_some_and(|failure| may_be_loss(&failure.id)))?;
     let end = violation.time?.min(execution.phases.healed?);
-    let successes = execution.history.iter().filter(|event| event.kind == EventType::Ok);
-    let times = Vec::from_iter(
-        successes.map(|event| Nanos(event.time.0)).filter(|time| *time < end).chain([end]),
-    );
-    let pause = times.windows(2).map(|pair| pair[1].saturating_sub(pair[0])).max()?;
-    (pause >= MIN_PAUSE).then_some((violation, pause))
+    let oldest = violation.events.iter().min()?;
+    let written = execution.history.iter().find(|event| event.index == *oldest)?.time;
+    let age = end.saturating_sub(Nanos(written.0));
+    (age >= MIN_AGE).then_some((violation, age))
 }
 
 fn may_be_loss(id: &Id) -> bool {

@@ -58,7 +58,7 @@ pub enum Purpose {
     AfterStall,
     /// The victims of a fault stay absent until the cluster serves without them.
     Drill,
-    /// A few writes, and then minutes without a request.
+    /// A few writes, and then a long time without a request.
     Expiry,
     /// One client writes ever longer values.
     ValueSize,

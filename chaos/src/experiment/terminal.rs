@@ -1,8 +1,9 @@
-//! A log that may be incomplete proves nothing about `never_logged`.
+//! A log that may be incomplete proves nothing about `never_logged` or an election.
 //!
 //! Nearly every runtime flushes each line that it writes to a terminal. Nodes have none by default, because loggers change
-//! their format for it. So a trial with a terminal can only add a violation, and the warning of its run stays.
+//! their format for it. So a trial with a terminal never makes its run valid, and the warning stays.
 
+use super::control::Doubt;
 use super::lab::{Lab, Purpose};
 use super::spent::Probe;
 use super::vary::on_behalf_of;
@@ -10,16 +11,51 @@ use crate::check::{Property, Status};
 use crate::diagnostic::Diagnostic;
 use crate::facts::notes::Note;
 use crate::finding::Case;
+use crate::plan::Plan;
 
-pub(super) async fn probe(lab: &Lab, run: &Case) -> Option<()> {
+/// The properties that judge what nodes have logged about their roles.
+const OF_ROLES: [Property; 5] = [
+    Property::AGREEMENT,
+    Property::ELECTION_SAFETY,
+    Property::ONE_LEADER,
+    Property::PROMISES,
+    Property::TERMINATION,
+];
+
+/// The plan of a run with a terminal, if that may show more of its log.
+fn with_terminal(run: &Case) -> Option<Plan> {
     let is_buffered = |diagnostic: Diagnostic| matches!(diagnostic, Diagnostic::LogBuffered { .. });
-    if run.status() != Status::Valid || !Note::diagnostics(&run.execution).any(is_buffered) {
+    if !Note::diagnostics(&run.execution).any(is_buffered) {
         return None;
     }
     let mut plan = run.plan.clone();
-    if plan.target.server.as_mut()?.terminal.replace(true) == Some(true) {
+    (plan.target.server.as_mut()?.terminal.replace(true) != Some(true)).then_some(plan)
+}
+
+/// A node that seems to lead or to follow wrongly may only have its latest line in a buffer.
+pub(super) async fn control(lab: &Lab, run: &Case) -> Option<Doubt> {
+    let properties =
+        Vec::from_iter(OF_ROLES.into_iter().filter(|property| run.violates(*property)));
+    if properties.is_empty() {
         return None;
     }
+    let plan = on_behalf_of(&run.plan, "terminal", with_terminal(run)?);
+    let trial = lab.execute(Purpose::Terminal, plan).await?;
+    let reason = "lines of the log may be missing, and the run passes with a terminal: add `terminal: true` to the target";
+    (trial.status() == Status::Valid).then(|| Doubt {
+        properties,
+        reason: reason.to_owned(),
+        diagnostic: None,
+    })
+}
+
+/// Looks for forbidden lines that a valid run may have kept in a buffer.
+pub(super) async fn probe(lab: &Lab, run: &Case) -> Option<()> {
+    let forbids = run.plan.invariants.iter().any(|invariant| invariant.never_logged.is_some());
+    if run.status() != Status::Valid || !forbids {
+        return None;
+    }
+    let mut plan = with_terminal(run)?;
     plan.checks.retain(|check| *check == Property::INVARIANTS);
     plan.invariants.retain(|invariant| invariant.never_logged.is_some());
     let began = lab.begin_probe(&Probe::Terminal)?;

@@ -112,6 +112,7 @@ pub(super) struct TargetSettings {
     /// it as `CHAOS_PORT`.
     port: Option<Spanned<u16>>,
     /// How long a cluster of your server may take until it serves: 10s by default, and 60s with containers.
+    /// An exact run also waits up to six minutes for a node that does not listen yet.
     patience: Option<Time>,
     /// Who runs the nodes of your server, as they see it: `ordinary` for programs that refuse to run as root.
     user: Option<User>,

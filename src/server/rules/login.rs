@@ -7,7 +7,7 @@ use super::redirect::segments;
 use super::request::Template;
 use chaos::plan::http::names;
 use chaos::plan::server::ServerPlan;
-use chaos::plan::setup::DetailedStep;
+use chaos::plan::setup::{DetailedStep, SetupStep};
 use chaos::secret_names::is_secret;
 
 /// How the path of a login ends, without punctuation and extension.
@@ -37,6 +37,18 @@ pub(super) fn is_repeated(plan: &ServerPlan, step: &DetailedStep, cookies: Cooki
 /// Whether a login fails with this step. Another one may be a registration, which succeeds only once.
 pub(super) fn is_required(plan: &ServerPlan, step: &DetailedStep) -> bool {
     step.login == Some(true) || captures_token(plan, step)
+}
+
+/// Whether these steps obtain this value from scratch. They do not get the old one, because a server may refuse even
+/// a login that carries an expired token.
+pub(super) fn is_renewed<'a>(
+    plan: &ServerPlan,
+    mut repeated: impl Iterator<Item = &'a DetailedStep>,
+    name: &str,
+) -> bool {
+    let mut steps = plan.setup.iter().filter_map(SetupStep::details);
+    let first = steps.find(|step| step.capture.contains_key(name));
+    first.is_some_and(|first| is_required(plan, first) && repeated.any(|step| step == first))
 }
 
 /// Outside a header a captured value may also be the id of an object, which must not be created again.

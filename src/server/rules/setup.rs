@@ -181,6 +181,8 @@ impl Setup {
         }
         let (setup, steps, mut session) =
             (self.clone(), learned.logins.clone(), learned.session.clone());
+        let repeated = || steps.iter().map(|(step, _)| step);
+        session.values.retain(|name, _| !login::is_renewed(&self.plan, repeated(), name));
         let patience = self.plan.patience.min(chaos_node::Nanos::from_secs(5));
         let (hosts, shell) = (hosts.clone(), shell.cloned());
         let login = async move {

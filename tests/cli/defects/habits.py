@@ -44,16 +44,23 @@ def lock(operation, key, owner=None):
 
 def store(operation, key, value=None):
     if operation == "put":
+        if "trails" in HABITS:
+            save()
         data[key] = value
     return data.get(key)
+
+
+def save():
+    with open("new", "w") as file:
+        json.dump(data, file)
+    os.replace("new", "db")
 
 
 def flush():
     while "never" not in HABITS and not (has_restarted and "once" in HABITS):
         time.sleep(2 if "lazy" in HABITS else 0.1)
-        with mutex, open("new", "w") as file:
-            json.dump(data, file)
-        os.replace("new", "db")
+        with mutex:
+            save()
 
 
 def spin():

@@ -7,7 +7,7 @@ import sys
 import time
 from pathlib import Path
 
-HABITS = sys.argv[1:]
+HABITS, sessions = sys.argv[1:], []
 
 
 def new_token():
@@ -15,8 +15,11 @@ def new_token():
 
 
 def serve(operation, token="", value=None):
-    if operation == "login":
-        return 200, new_token()
+    if operation in ("login", "hello"):
+        sessions.append(new_token())
+        return 200, sessions[-1]
+    if "evicts" in HABITS and token not in sessions:
+        return 401, "no such session"
     with open("used", "ab") as used:
         used.write(b".")
         is_exhausted = "quota" in HABITS and used.tell() > 150
@@ -39,5 +42,8 @@ if "forgets" in HABITS:
 server = socket.create_server(("", int(os.environ["CHAOS_PORT"])))
 while True:
     with server.accept()[0] as link, contextlib.suppress(OSError, IndexError):
-        status, body = serve(*link.recv(9999).decode().split()[1].split("/")[1:])
+        request = link.recv(9999).decode()
+        status, body = serve(*request.split()[1].split("/")[1:])
+        if "strict" in HABITS and request.startswith("GET /login") and "until-" in request:
+            status, body = 401, "token expired"
         link.sendall(f"HTTP/1.0 {status} -\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode())

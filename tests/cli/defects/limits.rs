@@ -47,6 +47,31 @@ fn an_expired_token_is_renewed_or_else_unknown() {
 }
 
 #[test(slow, needs(Kernel, Python))]
+fn a_repeated_login_does_not_carry_the_expired_token() {
+    let client = "{ headers: { Authorization: '${token}' }, \
+                  http: { get: 'GET /get/${token}', put: 'GET /put/${token}/${value}' } }\n  \
+                  setup: [{ request: GET /login, capture: { token: '(until-\\d+)' } }]";
+    let keys = format!("nodes: 1\nsteps: [{KILL}, wait: 25s]");
+    run(&server("limits.py expires strict", client, &keys), "--exact").code(0);
+}
+
+#[test(slow, needs(Kernel, Python))]
+fn a_session_that_ends_with_a_restart_is_unknown_if_no_step_is_known_to_log_in() {
+    let campaign = |habit: &str, key: &str| {
+        let client = format!(
+            "{{ http: {{ get: 'GET /get/${{k}}', put: 'GET /put/${{k}}/${{value}}' }} }}\n  \
+             setup: [{{ request: GET /hello, capture: {{ k: '(until-\\d+)' }}{key} }}]"
+        );
+        let keys = format!("nodes: 1\nsteps: [send: {{ op: put }}, {KILL}]");
+        run(&server(&format!("limits.py evicts {habit}"), &client, &keys), "--exact")
+    };
+    says(&campaign("", "").code(2), "give them `login: true`");
+    campaign("", ", login: true").code(0);
+    says(&campaign("", ", login: false").code(1), "✗ recovery");
+    says(&campaign("forgets", "").code(1), "✗ recovery");
+}
+
+#[test(slow, needs(Kernel, Python))]
 fn a_session_that_expires_during_a_slow_restart_is_unknown() {
     let client = "{ http: { get: 'GET /get/${ticket}', put: 'GET /put/${ticket}/${value}' } }\n  \
                   setup: [{ request: GET /login, login: false, capture: { ticket: '(until-\\d+)' } }]";
@@ -64,6 +89,13 @@ fn the_search_outwaits_the_window_after_a_restart() {
     };
     says(&campaign("once", "auto").code(1), "before the next crash, and `may_lose` is 31s");
     says(&campaign("", "9").code(0), "except that a crash may lose its last 31s");
+}
+
+#[test(slow, needs(Kernel, Python))]
+fn the_search_exposes_a_store_that_saves_only_at_the_next_write() {
+    let keys = "nodes: 1\nmay_lose: 31s\nrate: 20/s\nfaults: [kill: {}]";
+    let workload = server("habits.py store trails", STORE, keys);
+    says(&run(&workload, "--exact --fail-fast -n auto").code(1), "`may_lose` is 31s");
 }
 
 #[test(slow, needs(Kernel, Python))]

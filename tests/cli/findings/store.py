@@ -21,11 +21,18 @@ if is_stuck:
         os._exit(0)
 
 
+written = {}
+
+
 def handle(key, value=None):
     global last_request
     if edit == "expires" and time.monotonic() - last_request > 100:
         data.clear()
     last_request = time.monotonic()
+    if value is not None:
+        written[key] = last_request
+    elif edit == "ages" and last_request - written.get(key, 0) > 11:
+        data.pop(key, None)
     if value is None:
         return "200 OK" if key in data else "404 Not Found", data.get(key, "")
     if is_stuck:

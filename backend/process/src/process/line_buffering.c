@@ -2,12 +2,14 @@
 
 #include <fcntl.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #pragma weak stdout
 #pragma weak setvbuf
 #pragma weak fcntl
+#pragma weak getenv
 #pragma weak lseek
 #pragma weak strncmp
 
@@ -24,9 +26,18 @@ static int flush_python(const char *event, void *arguments, void *data)
 
 __attribute__((constructor)) static void flush_each_line(void)
 {
-	/* Output into a file is data, and keeps its buffer. A closed output has no stream. */
-	if (!setvbuf || fcntl(STDOUT_FILENO, F_GETFD) < 0 || lseek(STDOUT_FILENO, 0, SEEK_CUR) >= 0)
+	/* A closed output has no stream. */
+	if (!setvbuf || fcntl(STDOUT_FILENO, F_GETFD) < 0)
 		return;
+	/* Output into a file is data, and keeps its buffer. */
+	if (lseek(STDOUT_FILENO, 0, SEEK_CUR) >= 0) {
+		char *unbuffered = PySys_AddAuditHook ? getenv("PYTHONUNBUFFERED") : NULL;
+
+		/* This is PYTHON_UNBUFFERED, so the user has not set it. Python ignores an empty value. */
+		if (unbuffered && !strncmp(unbuffered, "01", 3))
+			*unbuffered = '\0';
+		return;
+	}
 	setvbuf(stdout, NULL, _IOLBF, 0);
 	if (PySys_AddAuditHook)
 		PySys_AddAuditHook(flush_python, NULL);

@@ -108,6 +108,10 @@ pub fn diagnose(plan: &Plan, execution: &Recorded, evidence: &Evidence) -> Optio
     let involved: Vec<_> =
         operations.iter().filter(|it| evidence.events.contains(&it.call.index)).collect();
     let wrong = *involved.last()?;
+    // No wrong description of a write or a read explains a second delivery.
+    if plan.checks == [Property::QUEUE_ONCE] {
+        return None;
+    }
     let is_write = |it: &&Operation<'_>| {
         (it.call.f != plan.read || plan.reads_in_transactions())
             && it.key() == wrong.key()

@@ -21,6 +21,10 @@ use std::net::Ipv4Addr;
 /// The name of such a target in plans and reports.
 pub const NAME: &str = "server";
 
+/// What chaos sets `PYTHONUNBUFFERED` to. Python reads it as 1, and `line_buffering.c` distinguishes it from a user's value.
+#[doc(hidden)]
+pub const PYTHON_UNBUFFERED: &str = "01";
+
 /// What a workload says about the user's server.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]

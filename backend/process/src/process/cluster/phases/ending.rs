@@ -77,11 +77,12 @@ pub(super) async fn last_tasks(
     Ok(())
 }
 
-/// The other patterns of a log fail loudly if its lines do not arrive.
+/// The pattern `ready` fails loudly if its line does not arrive.
 fn report_buffers(cluster: &mut Cluster) {
     let spec = &cluster.context.site.spec;
-    if !spec.never_logged.is_empty()
-        && spec.target.server.as_ref().is_some_and(|server| server.terminal != Some(false))
+    if let Some(server) = &spec.target.server
+        && (!spec.never_logged.is_empty() || server.leader.is_some() || server.follows.is_some())
+        && server.terminal != Some(false)
         && let Some(program) =
             cluster.nodes.iter().flat_map(Node::processes).find_map(line_buffering::unflushed)
     {
