@@ -4,6 +4,7 @@
 //! all, and turn that into `17` again when they read it. The letters follow from the number, so any damage shows. A padded
 //! value needs no escaping in URLs, JSON or commands.
 
+use chaos_node::behaviour::LongValues;
 use chaos_node::{Op, Reply, Rng, Value};
 use std::borrow::Cow;
 
@@ -12,23 +13,18 @@ pub const MAX_SIZE: u32 = 1_000_000;
 /// Consecutive numbers cycle through this many ranges of sizes, each a quarter of the one before.
 pub const SIZE_RANGES: u64 = 8;
 
-/// The operations whose arguments are padded.
-const PADDED: [&str; 4] = ["put", "cas", "enqueue", "ack"];
-/// The other operations that work on padded values.
-const UNAFFECTED: [&str; 4] = ["append", "delete", "abandon", "who"];
-
 const PREFIX: &str = "pad";
 /// Without vowels, they form no word that a server or a rule could recognize.
 const LETTERS: &[u8; 16] = b"bcgjqwxzBCGJQWXZ";
 
 /// Whether this operation stores its argument as a value.
 pub fn stores_value(f: &str) -> bool {
-    matches!(f, "put" | "enqueue")
+    LongValues::of(f) == Some(LongValues::Stores)
 }
 
 /// Whether an operation that is no read has the same result with padded values.
 pub fn suits(f: &str) -> bool {
-    PADDED.contains(&f) || UNAFFECTED.contains(&f)
+    LongValues::of(f).is_some()
 }
 
 /// The bytes of the value with this number. The number 1 is in the highest range.
@@ -107,7 +103,9 @@ impl Padding {
     }
 
     pub fn apply(&self, op: &mut Op) {
-        if self.max_size > 0 && PADDED.contains(&op.f.as_str()) {
+        if self.max_size > 0
+            && matches!(LongValues::of(&op.f), Some(LongValues::Stores | LongValues::Refers))
+        {
             self.pad(&mut op.value);
         }
     }

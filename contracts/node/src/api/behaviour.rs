@@ -22,6 +22,28 @@ pub struct Api {
     pub required: &'static [&'static str],
     /// Operations that also work on a key that does not exist, so that "not found" is no result of theirs.
     pub creating: &'static [&'static str],
+    pub(super) long_values: &'static [(&'static str, LongValues)],
+}
+
+/// How an operation works when clients pad their values to test long ones.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LongValues {
+    /// It stores its argument, which is padded.
+    Stores,
+    /// Its argument refers to stored values, and is padded like them.
+    Refers,
+    /// Its argument stays as it is, and its result is the same.
+    Unaffected,
+}
+
+impl LongValues {
+    /// None if no API declares this operation. A workload that writes with it keeps short values.
+    #[must_use]
+    pub fn of(f: &str) -> Option<LongValues> {
+        let mut declared = Api::all().flat_map(|api| api.long_values);
+        declared.find(|(name, _)| *name == f).map(|(_, handling)| *handling)
+    }
 }
 
 /// An operation of plans that the workflow sends as another one.
@@ -56,6 +78,7 @@ impl Api {
             handle: None,
             required: &[],
             creating: &[],
+            long_values: &[],
         }
     }
 

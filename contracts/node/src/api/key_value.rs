@@ -1,6 +1,6 @@
 //! `kv`: a store of keys and values.
 
-use super::{Api, Operation, Probe, Profile, Returns};
+use super::{Api, LongValues, Operation, Probe, Profile, Returns};
 use crate::Value;
 
 /// A store of keys and values. Checks need no knowledge of its inside.
@@ -44,6 +44,12 @@ pub fn is_compare_and_set(f: &str) -> bool {
 
 pub(super) const APIS: &[Api] = &[Api {
     probe: Some(Probe::writing("put")),
+    long_values: &[
+        ("put", LongValues::Stores),
+        ("cas", LongValues::Refers),
+        ("append", LongValues::Unaffected),
+        ("delete", LongValues::Unaffected),
+    ],
     ..Api::new(
         KEY_VALUE,
         &[

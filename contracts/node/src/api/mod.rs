@@ -59,7 +59,7 @@ pub use unique_ids::UNIQUE_IDS;
 pub use values::Values;
 
 use crate::{Options, Rng, Value};
-use behaviour::{Api, Outcome, Probe, Returns, Route, Step, Turn, Variant, Workflow};
+use behaviour::{Api, LongValues, Outcome, Probe, Returns, Route, Step, Turn, Variant, Workflow};
 
 /// The client APIs that several systems share.
 pub const APIS: &[&Profile] = &{

@@ -1,6 +1,8 @@
 //! `queue`: work queues, one per key, whose consumers acknowledge what they have done.
 
-use super::{Api, Operation, Outcome, Profile, Returns, Route, Step, Turn, Variant, Workflow};
+use super::{
+    Api, LongValues, Operation, Outcome, Profile, Returns, Route, Step, Turn, Variant, Workflow,
+};
 use crate::{Nanos, NodeId, Op, Value};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -34,6 +36,11 @@ const API: Api = Api {
     workflow: Some(Consumers::start),
     variant: Some(Variant { planned: "abandon", sent: "dequeue", needs: "ack" }),
     handle: Some(("dequeue", "ack")),
+    long_values: &[
+        ("enqueue", LongValues::Stores),
+        ("ack", LongValues::Refers),
+        ("abandon", LongValues::Unaffected),
+    ],
     ..Api::new(
         QUEUE,
         &[
