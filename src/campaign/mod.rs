@@ -41,7 +41,7 @@ pub use store::results::Finished;
 pub use worlds::needs::WorldNeeds;
 #[cfg(backend)]
 pub use worlds::needs::processors;
-pub use worlds::shown::Shown;
+pub use worlds::trials::TrialWorld;
 
 use crate::platform;
 use crate::record::Sink;
@@ -65,7 +65,7 @@ use std::time::{Duration, Instant};
 use store::coverage;
 use store::results::Results;
 use store::sinks::{check_junit, reports};
-use worlds::cached::{Cached, Executions};
+use worlds::cached::Executions;
 
 /// A campaign that is ready to run.
 pub struct Campaign {
@@ -123,7 +123,8 @@ impl Campaign {
                     line_coverage::look_for_python(&mut self.spec, trials, collector);
                 }
 
-                self.spec.measure_boots(&Shown(&*world, &results.emitter()), &interrupt);
+                self.spec
+                    .measure_boots(&TrialWorld::shown(&*world, &results.emitter()), &interrupt);
                 runs::execute(&self.spec, trials, recalled, budget, known, &mut results);
             }
             Some(agent) => {
@@ -137,7 +138,7 @@ impl Campaign {
                 }
             }
         }
-        let cached = Cached { world: &*world, known };
+        let cached = TrialWorld::cached(&*world, known);
         let examined: &dyn World = if world.kind() == WorldKind::Exact { &cached } else { &*world };
         self.examine(examined, targets, &interrupt, &mut results);
         if interrupt.is_set() {

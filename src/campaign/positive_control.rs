@@ -1,17 +1,14 @@
 //! Chooses the workloads whose checks must show that they [notice a loss of data](chaos::experiment::wipe).
 
-use super::config::order::Turn;
+use super::config::order::{MIN_CAMPAIGN_RUNS, Turn};
 use super::config::spec::Spec;
 use super::scheduler;
 use super::store::results::Results;
-use super::worlds::shown::Shown;
+use super::worlds::trials::TrialWorld;
 use crate::record::Status;
 use chaos::experiment::{Experiment, wipe};
 use chaos::shrink::Trials;
 use std::sync::Arc;
-
-/// Fewer runs only try a workload out.
-const MIN_RUNS: u64 = 3;
 
 pub(super) fn run(spec: &Spec, trials: Trials<'_>, results: &mut Results) {
     for (index, workload) in spec.start.workloads.iter().enumerate() {
@@ -19,14 +16,14 @@ pub(super) fn run(spec: &Spec, trials: Trials<'_>, results: &mut Results) {
         // Some seeds only read.
         let control = |number| wipe::plan(&spec.plan(Turn { workload: index, number }));
         if part.status() == Status::Valid
-            && part.tally.runs() >= MIN_RUNS
+            && part.tally.runs() >= MIN_CAMPAIGN_RUNS
             && workload.expect.is_none()
-            && let Some(plan) = (0..MIN_RUNS).find_map(control)
+            && let Some(plan) = (0..MIN_CAMPAIGN_RUNS).find_map(control)
         {
             let experiment =
                 Experiment::new(&Arc::new(spec.context(index)), |lab| wipe::control(lab, plan));
             let conclusion = scheduler::conclude(
-                Trials { world: &Shown(trials.world, &results.emitter()), ..trials },
+                Trials { world: &TrialWorld::shown(trials.world, &results.emitter()), ..trials },
                 experiment,
                 None,
             );

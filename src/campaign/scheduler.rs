@@ -5,7 +5,7 @@
 //!
 //! The repetition of a stalled run is the exception. It waits until no new run can start, and then has few others beside it.
 
-use super::worlds::shown::Show;
+use super::worlds::trials::Show;
 use crate::record::CampaignEvent;
 use chaos::driver::RunStatus;
 use chaos::experiment::verification::Milestone;

@@ -4,8 +4,8 @@ use super::args::ShrinkArgs;
 use super::exit::{Blame, ExitCode, Failure};
 use super::say::{complain, say};
 use crate::campaign::{
-    ReplayCommand, Shown, WorldNeeds, conclude, folders, interrupt_on_signals, keep_regression,
-    quoted, workloads,
+    ReplayCommand, TrialWorld, WorldNeeds, conclude, folders, interrupt_on_signals,
+    keep_regression, quoted, workloads,
 };
 use crate::record::CampaignEvent;
 use crate::record::{Rate, SavedFinding};
@@ -84,7 +84,7 @@ pub(super) fn shrink(
     complain(&format!("{}\nfrom {}", goal.signature, Size::of(plan)));
     let start = (plan, Some(execution));
     let show = trial_counter();
-    let shown = &Shown(world, &show);
+    let shown = &TrialWorld::shown(world, &show);
     let mut found = shrink::shrink_to(start, &goal, shown, targets, &deadline, &mut progress());
     let took = Nanos::from_secs(began.elapsed().as_secs().max(1));
     let Some(execution) = found.execution.take() else {

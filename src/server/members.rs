@@ -22,9 +22,8 @@ pub(super) fn lists(plan: &ServerPlan, at: &Place) -> Vec<(String, String)> {
     for (number, (each, separator)) in (1..).zip(formats) {
         let suffix = if number == 1 { String::new() } else { format!("_{number}") };
         for (name, except) in [("CHAOS_CLUSTER", None), ("CHAOS_PEERS", Some(at.node))] {
-            let is_listed = |node: &NodeId| {
-                Some(*node) != except && plan.role_of(*node) == plan.role_of(at.node)
-            };
+            let is_listed =
+                |node: &NodeId| Some(*node) != except && plan.have_same_role(*node, at.node);
             let entries: Vec<_> =
                 at.nodes().filter(is_listed).map(|node| of(plan, at, node).fill(each)).collect();
             variables.push((format!("{name}{suffix}"), entries.join(separator)));

@@ -35,11 +35,6 @@ impl Clients {
         self.planned + 1
     }
 
-    /// It does an operation of the script.
-    pub fn of_script(self, operation: usize) -> u64 {
-        self.planned + 2 + operation as u64
-    }
-
     /// How many there are. The sessions of a client have numbers that are that far apart.
     pub fn count(self) -> u64 {
         self.all

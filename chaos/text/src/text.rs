@@ -4,10 +4,15 @@
 
 use anstyle::{AnsiColor, Style};
 use chaos_checker::Value;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC};
 use std::borrow::Cow;
 use std::env;
 use std::fmt::Write;
 use std::io::{self, IsTerminal};
+
+/// What a component of a URL must escape: all but the unreserved characters of RFC 3986.
+pub const URL_RESERVED: &AsciiSet =
+    &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 
 /// Escapes control characters, so that a text cannot move the cursor, change colours or reverse the
 /// direction of writing; the result is one line.

@@ -7,6 +7,7 @@ use super::script::{self, Part};
 use super::target::{TargetFile, TargetReader};
 use super::{Choices, Mix, Sampling, Workload};
 use super::{checks, own};
+use crate::MAX_DURATION;
 use chaos_check::check::PropertyExt;
 use chaos_node::{Nanos, NodeId, Operation, Profile};
 use chaos_plan::faults::{self, DefaultFaults, Source, disk, reset, upgrade};
@@ -22,7 +23,6 @@ use std::sync::Arc;
 /// The most operations that clients may start in a run.
 pub const MOST_OPERATIONS: u64 = 1_000_000;
 
-const MAX_DURATION: Nanos = Nanos::from_secs(24 * 3600);
 /// How long nodes that answer with what they have themselves may differ after the last fault.
 const TIME_TO_AGREE: Nanos = Nanos::from_secs(2);
 

@@ -4,6 +4,9 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::str::FromStr;
 
+/// Fewer runs only try a workload out, so they get no controls and no list of situations.
+pub const MIN_CAMPAIGN_RUNS: u64 = 3;
+
 /// A run of a campaign, before it starts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Turn {

@@ -6,7 +6,7 @@ use crate::campaign::config::spec::Spec;
 use crate::campaign::scheduler;
 use crate::campaign::store::results::Results;
 use crate::campaign::store::run_record::Store;
-use crate::campaign::worlds::shown::Shown;
+use crate::campaign::worlds::trials::TrialWorld;
 use crate::record::{CampaignEvent, RunRecord};
 use crate::report::folder::read_without_messages;
 use chaos::diagnostic::{Diagnostic, Step};
@@ -93,7 +93,7 @@ impl Examiner<'_> {
         let (context, stop) = (Arc::new(self.context(run)), &|| self.interrupt.is_set());
         let executor = Trials { world: self.world, targets: self.targets, stop };
         let Conclusion { value, mut trials, is_unfinished } = scheduler::conclude(
-            Trials { world: &Shown(self.world, &results.emitter()), ..executor },
+            Trials { world: &TrialWorld::shown(self.world, &results.emitter()), ..executor },
             Experiment::new(&context, function),
             self.time_limit(),
         );

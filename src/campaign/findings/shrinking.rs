@@ -5,7 +5,7 @@ use super::elsewhere;
 use super::examiner::Examiner;
 use super::subject::Subject;
 use crate::campaign::store::results::Results;
-use crate::campaign::worlds::shown::Shown;
+use crate::campaign::worlds::trials::TrialWorld;
 use crate::record::{CampaignEvent, Finding, ShrunkRun, State};
 use crate::report::folder::{SHRUNK, link_shrunk};
 use crate::report::reproducer::Reproducer;
@@ -69,7 +69,7 @@ impl Examiner<'_> {
         let found = shrink::shrink_to(
             start,
             &self.goal(subject),
-            &Shown(self.world, &|event| lock(&shared).emit(event)),
+            &TrialWorld::shown(self.world, &|event| lock(&shared).emit(event)),
             self.targets,
             &self.deadline(),
             progress,
@@ -193,8 +193,11 @@ impl Examiner<'_> {
                 (!subject.signature.matches(failure)).then(|| failure.title.headline.clone());
             subject.learn(failure, &accepted);
         }
-        let execution =
-            Shown(world, &results.emitter()).record_unless(&case.plan, case.execution, stop);
+        let execution = TrialWorld::shown(world, &results.emitter()).record_unless(
+            &case.plan,
+            case.execution,
+            stop,
+        );
         shrunk.cause = explanation(&case.plan, &execution);
         let time = foremost(&case.outcomes).and_then(|violation| violation.time);
         if !shrunk.steps.is_empty() && time.is_some() && time < execution.phases.ready {

@@ -60,7 +60,7 @@ type Jobs = BTreeMap<u64, JobState>;
 /// Reasons are in the words of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 enum JobState {
-    Waiting(Wait, String),
+    Waiting(Prospects, String),
     Running,
     /// It will bring no more results. If its shard is unfinished, the text says why.
     Gone(String),
@@ -68,7 +68,7 @@ enum JobState {
 
 /// The prospects of a job that has not started, the worst last.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-enum Wait {
+enum Prospects {
     /// It has a place in a queue.
     Queued,
     /// Something is in its way, and may or may not go away.

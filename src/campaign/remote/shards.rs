@@ -5,7 +5,7 @@
 
 use super::counted::Counted;
 use super::expiry::{Expiry, LEASE};
-use super::{Engine, EngineError, JobState, Jobs, Wait, folder};
+use super::{Engine, EngineError, JobState, Jobs, Prospects, folder};
 use crate::campaign::config::options::CampaignOptions;
 use crate::campaign::config::order::{self, Order, Turn};
 use crate::campaign::config::replay_command::ReplayCommand;
@@ -51,7 +51,7 @@ pub(super) struct Shards<'a> {
     /// Those that are not over.
     open: BTreeMap<u64, Shard>,
     /// While no job runs, the worst prospect of all, and since when it has been that.
-    stall: Option<(Wait, Duration)>,
+    stall: Option<(Prospects, Duration)>,
     /// The present reasons for waits, each with the time at which it is printed unless it has been.
     reasons: BTreeMap<String, Option<Duration>>,
     /// By workload, the first run that a shard has left out.
@@ -133,7 +133,7 @@ impl<'a> Shards<'a> {
             // The jobs go on all the same.
             Err(EngineError::Cluster(why)) => {
                 let unknown =
-                    JobState::Waiting(Wait::Blocked, format!("cannot ask the cluster: {why}"));
+                    JobState::Waiting(Prospects::Blocked, format!("cannot ask the cluster: {why}"));
                 return self.check_waits(&Jobs::from([(0, unknown)]), now);
             }
             jobs => jobs?,
@@ -284,9 +284,9 @@ impl<'a> Shards<'a> {
         };
         if let Some((wait, since)) = self.stall {
             let why = waits[&wait];
-            if wait == Wait::Refused && now >= since + BRIEF {
+            if wait == Prospects::Refused && now >= since + BRIEF {
                 return Err(EngineError::Cluster(format!("the cluster refuses the jobs: {why}")));
-            } else if wait == Wait::Blocked && now >= since + LEASE {
+            } else if wait == Prospects::Blocked && now >= since + LEASE {
                 return Err(EngineError::Cluster(format!("no job has run for ten minutes: {why}")));
             }
         }

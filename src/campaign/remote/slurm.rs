@@ -3,7 +3,7 @@
 use super::agent::Setup;
 use super::call::ask;
 use super::expiry::{Expiry, LEASE};
-use super::{Engine, EngineError, JobState, Jobs, Wait, last_words};
+use super::{Engine, EngineError, JobState, Jobs, Prospects, last_words};
 use crate::campaign::config::options::quoted;
 use nix::unistd::getuid;
 use std::collections::{BTreeMap, BTreeSet};
@@ -110,11 +110,11 @@ fn state(name: &str, reason: &str) -> JobState {
     let has = |signs: &[&str]| signs.iter().any(|sign| reason.contains(sign));
     match name {
         "RUNNING" => JobState::Running,
-        "PENDING" if has(&BLOCKED) => JobState::Waiting(Wait::Blocked, reason.to_owned()),
-        "PENDING" if has(&REFUSED) => JobState::Waiting(Wait::Refused, reason.to_owned()),
-        "PENDING" => JobState::Waiting(Wait::Queued, reason.to_owned()),
-        "CONFIGURING" | "SUSPENDED" => JobState::Waiting(Wait::Queued, name.to_owned()),
-        _ => JobState::Waiting(Wait::Blocked, name.to_owned()),
+        "PENDING" if has(&BLOCKED) => JobState::Waiting(Prospects::Blocked, reason.to_owned()),
+        "PENDING" if has(&REFUSED) => JobState::Waiting(Prospects::Refused, reason.to_owned()),
+        "PENDING" => JobState::Waiting(Prospects::Queued, reason.to_owned()),
+        "CONFIGURING" | "SUSPENDED" => JobState::Waiting(Prospects::Queued, name.to_owned()),
+        _ => JobState::Waiting(Prospects::Blocked, name.to_owned()),
     }
 }
 
@@ -304,7 +304,7 @@ impl Engine for Slurm {
 
 #[cfg(test)]
 mod tests {
-    use super::{Job, JobState, Wait, arrays, ranges, state};
+    use super::{Job, JobState, Prospects, arrays, ranges, state};
     use std::collections::{BTreeMap, BTreeSet};
 
     #[test]
@@ -328,12 +328,12 @@ mod tests {
     #[test]
     fn a_limit_that_one_job_exceeds_is_a_refusal() {
         for (reason, wait) in [
-            ("Priority", Wait::Queued),
-            ("QOSMaxJobsPerUserLimit", Wait::Queued),
-            ("QOSMaxWallDurationPerJobLimit", Wait::Refused),
-            ("InvalidAccount", Wait::Blocked),
-            ("InvalidQOS", Wait::Refused),
-            ("PartitionDown", Wait::Blocked),
+            ("Priority", Prospects::Queued),
+            ("QOSMaxJobsPerUserLimit", Prospects::Queued),
+            ("QOSMaxWallDurationPerJobLimit", Prospects::Refused),
+            ("InvalidAccount", Prospects::Blocked),
+            ("InvalidQOS", Prospects::Refused),
+            ("PartitionDown", Prospects::Blocked),
         ] {
             assert_eq!(state("PENDING", reason), JobState::Waiting(wait, reason.to_owned()));
         }

@@ -5,7 +5,7 @@ use super::inputs::Shipment;
 use super::kubernetes::visit::{Progress, Visitor};
 use super::pod::{Errand, FINISHED, Hello, SHARD};
 use super::shards::Shards;
-use super::{Engine, EngineError, JobState, Jobs, Wait, folder};
+use super::{Engine, EngineError, JobState, Jobs, Prospects, folder};
 use crate::campaign::config::options::CampaignOptions;
 use crate::campaign::config::options::EngineOption;
 use crate::campaign::config::options::RunCount;
@@ -218,7 +218,7 @@ impl Engine for Cluster<'_> {
                 continue;
             }
             if !worker.is_lost {
-                let late = JobState::Waiting(Wait::Queued, "Priority".to_owned());
+                let late = JobState::Waiting(Prospects::Queued, "Priority".to_owned());
                 jobs.insert(
                     worker.shard,
                     if worker.todo.is_some() { JobState::Running } else { late },
@@ -321,8 +321,10 @@ fn each_wait_outside_a_queue_ends_with_its_reason() {
     let (campaign, waits) =
         (Campaign::new(2, 2), |wait| JobState::Waiting(wait, "the reason".to_owned()));
     let gone = JobState::Gone("the reason".to_owned());
-    for (job, seconds) in [(waits(Wait::Refused), 10), (waits(Wait::Blocked), 600), (gone, 3)] {
-        let mut jobs = Jobs::from([(0, waits(Wait::Queued)), (1, job)]);
+    for (job, seconds) in
+        [(waits(Prospects::Refused), 10), (waits(Prospects::Blocked), 600), (gone, 3)]
+    {
+        let mut jobs = Jobs::from([(0, waits(Prospects::Queued)), (1, job)]);
         assert!(campaign.follow(&mut jobs, seconds).unwrap().is_none());
         assert!(
             campaign
@@ -332,9 +334,9 @@ fn each_wait_outside_a_queue_ends_with_its_reason() {
                 .ends_with(": the reason")
         );
     }
-    let mut behind_another = Jobs::from([(0, JobState::Running), (1, waits(Wait::Blocked))]);
+    let mut behind_another = Jobs::from([(0, JobState::Running), (1, waits(Prospects::Blocked))]);
     assert!(campaign.follow(&mut behind_another, 1000).unwrap().is_none());
-    let mut queued = Jobs::from([(0, waits(Wait::Queued)), (1, waits(Wait::Queued))]);
+    let mut queued = Jobs::from([(0, waits(Prospects::Queued)), (1, waits(Prospects::Queued))]);
     assert!(campaign.follow(&mut queued, 1000).unwrap().is_none());
     Expiry::deadline(&campaign.start.out).set(Duration::ZERO).unwrap();
     assert_eq!(campaign.follow(&mut queued, 1).unwrap().unwrap().status(), Status::Unknown);

@@ -4,7 +4,7 @@
 //! repeats its proposals with the stored results, and so continues as it would have. Later runs of an earlier release
 //! keep their places, and tell the search nothing.
 
-use crate::campaign::config::order::{Order, Turn};
+use crate::campaign::config::order::{MIN_CAMPAIGN_RUNS, Order, Turn};
 use crate::campaign::config::source::Source;
 use crate::campaign::config::spec::Spec;
 use crate::record::RunRecord;
@@ -13,9 +13,6 @@ use chaos::experiment::{Probe, values};
 use chaos::plan::Plan;
 use chaos::search::{self, Progress, RunResult, Scope, Search, Slot};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-
-/// Fewer runs only try a workload out, and end before the list of situations begins.
-const MIN_RUNS: u64 = 3;
 
 pub struct Planner<'a> {
     spec: &'a Spec,
@@ -114,7 +111,7 @@ impl<'a> Planner<'a> {
     }
 
     fn is_short(&self) -> bool {
-        self.spec.order.runs.is_some_and(|runs| runs < MIN_RUNS)
+        self.spec.order.runs.is_some_and(|runs| runs < MIN_CAMPAIGN_RUNS)
     }
 
     /// What the searches have tried and left out, each with the name of its workload.

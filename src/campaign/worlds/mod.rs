@@ -3,7 +3,7 @@
 pub mod cached;
 pub mod needs;
 mod overtime;
-pub mod shown;
+pub mod trials;
 
 use super::failure::Failure;
 use crate::platform;

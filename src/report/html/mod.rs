@@ -23,7 +23,7 @@ pub(super) use why::with_why;
 use chaos::facts::notes::Exchange;
 use chaos::text;
 use maud::{DOCTYPE, Markup, PreEscaped, html};
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode};
+use percent_encoding::{AsciiSet, percent_encode};
 use std::path::Path;
 
 const STYLE: &str = include_str!("page.css");
@@ -79,8 +79,7 @@ pub(crate) fn folder_page(name: &str, entries: &[String]) -> String {
 
 /// A relative URL. Without the first dot, a name with a colon would be a URL of its own.
 fn href(path: &Path) -> String {
-    const RESERVED: &AsciiSet =
-        &NON_ALPHANUMERIC.remove(b'/').remove(b'-').remove(b'_').remove(b'.').remove(b'~');
+    const RESERVED: &AsciiSet = &text::URL_RESERVED.remove(b'/');
     format!("./{}", percent_encode(path.as_os_str().as_encoded_bytes(), RESERVED))
 }
 

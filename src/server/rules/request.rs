@@ -4,17 +4,15 @@ use crate::server::variable;
 use chaos::client::padding;
 use chaos::plan::http::{is_json_lines, names};
 use chaos::plan::lookup::NEXT;
+use chaos::text::URL_RESERVED;
 use chaos_connection::http::Method;
 use chaos_node::{Op, Value};
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use percent_encoding::utf8_percent_encode;
 use std::collections::BTreeMap;
 use std::io;
 
 const JSON: &str = "application/json";
 const XML: &str = "application/xml";
-
-/// All but the unreserved characters of RFC 3986.
-const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 
 pub(super) struct Template<'a> {
     pub(super) method: Method,
@@ -124,7 +122,7 @@ pub(super) fn line(template: &str, arguments: &Arguments<'_>) -> io::Result<Stri
 }
 
 fn encoded(text: &str) -> String {
-    utf8_percent_encode(text, RESERVED).to_string()
+    utf8_percent_encode(text, URL_RESERVED).to_string()
 }
 
 /// Replaces each `${name}`. What is put in is not searched again.

@@ -32,7 +32,7 @@ struct Check {
 
 /// The time in which chaos waits for the end of a check.
 #[derive(Clone, Copy)]
-pub struct Wait {
+pub struct CheckWindow {
     pub began: Nanos,
     pub now: Nanos,
     pub expects_exit: bool,
@@ -80,7 +80,7 @@ impl QuietRequests {
         self.check.map(|check| check.last_request)
     }
 
-    pub fn unfinished(&self, wait: Wait) -> Option<Unfinished> {
+    pub fn unfinished(&self, wait: CheckWindow) -> Option<Unfinished> {
         match self.check {
             Some(Check { has_assertion: false, .. }) => Some(Unfinished::NoAssertion),
             Some(check) if check.is_repeated && check.last_request > wait.began => None,
@@ -117,7 +117,7 @@ impl Unfinished {
 mod tests {
     use super::AssertionKind::{self, Always, Reachable, Sometimes};
     use super::Unfinished::{self, InPeriod, NoAlways, NoAssertion, NoExit};
-    use super::{Nanos, QuietRequests, Wait};
+    use super::{CheckWindow, Nanos, QuietRequests};
 
     /// Each period has its start, its end and its assertions, of which a `sometimes` is false. Returns the result of
     /// a wait from 50 to 100 s if an exit is expected, and if not.
@@ -128,7 +128,8 @@ mod tests {
             kinds.iter().for_each(|kind| requests.evaluated(*kind, *kind != Sometimes));
         }
         let [began, now] = [50, 100].map(Nanos::from_secs);
-        [true, false].map(|expects_exit| requests.unfinished(Wait { began, now, expects_exit }))
+        [true, false]
+            .map(|expects_exit| requests.unfinished(CheckWindow { began, now, expects_exit }))
     }
 
     #[test]
@@ -145,7 +146,7 @@ mod tests {
             let (mut requests, at) = (QuietRequests::default(), Nanos::from_secs);
             requests.evaluated(Always, true);
             requests.request(at(55), at(first_end));
-            let wait = Wait { began: at(50), now: at(100), expects_exit: false };
+            let wait = CheckWindow { began: at(50), now: at(100), expects_exit: false };
             assert_eq!(requests.unfinished(wait), Some(NoAssertion));
             requests.request(at(90), at(95));
             assert_eq!(requests.unfinished(wait), expected);

@@ -50,6 +50,6 @@ mod tests {
         let mut session = plan.sessions().open(clients.reader());
         plan.sessions().renew(&mut session);
         assert_eq!(session.id(), clients.reader() + clients.count());
-        assert!(clients.of_script(0) >= clients.count() || plan.submitted() > 0);
+        assert_eq!(clients.count(), clients.reader() + 1 + plan.submitted() as u64);
     }
 }

@@ -276,10 +276,14 @@ impl ServerPlan {
         self.roles.iter().take(roles).map(|role| role.nodes).reduce(u16::saturating_add)
     }
 
+    /// Whether two nodes have the same role. Without roles, all do.
+    pub fn have_same_role(&self, one: NodeId, other: NodeId) -> bool {
+        self.role_of(one) == self.role_of(other)
+    }
+
     /// The number of a node within its role, from 1.
     pub fn replica_of(&self, node: NodeId) -> u16 {
-        let same = |other: &u16| self.role_of(NodeId(*other)) == self.role_of(node);
-        (1..=node.0).filter(same).count() as u16
+        (1..=node.0).filter(|other| self.have_same_role(NodeId(*other), node)).count() as u16
     }
 
     /// The name of a node that is a service of a Compose project: `db`, or `web-2` for a replica.

@@ -190,10 +190,6 @@ impl Events {
     }
 }
 
-pub(super) fn have_same_role(plan: &Plan, one: NodeId, other: NodeId) -> bool {
-    plan.target.server.as_ref().is_none_or(|server| server.role_of(one) == server.role_of(other))
-}
-
 fn ended(operation: &Operation<'_>) -> Nanos {
     Nanos(operation.end.unwrap_or(operation.call).time.0)
 }

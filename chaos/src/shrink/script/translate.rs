@@ -1,6 +1,6 @@
 //! Turns a slice of an execution into steps. Nodes become roles, and times become waits for reactions.
 
-use super::events::{Events, Injection, Request, have_same_role};
+use super::events::{Events, Injection, Request};
 use super::slice::{Burst, Pace, Slice};
 use crate::faults::partition::{Partition, Shape};
 use crate::faults::{Fault, NodeSpec};
@@ -231,10 +231,13 @@ impl<'a> Translator<'a> {
 
     /// Whether another boot may give its part to another node.
     fn is_replica(&self, node: NodeId) -> bool {
-        self.events
-            .elections
-            .first()
-            .is_some_and(|first| have_same_role(self.plan, first.node, node))
+        self.events.elections.first().is_some_and(|first| {
+            self.plan
+                .target
+                .server
+                .as_ref()
+                .is_none_or(|server| server.have_same_role(first.node, node))
+        })
     }
 
     /// Finds the node that has the part of this one.

@@ -1,4 +1,4 @@
-//! A key/value store whose values are all alike unless some operation tells them apart.
+//! A key/value store whose values are all alike unless some operation distinguishes them.
 //!
 //! A window may have thousands of writes, and concurrent appends have many orders. Few of those values are ever observed.
 

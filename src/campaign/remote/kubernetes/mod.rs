@@ -12,7 +12,7 @@ pub use job::TEMPLATE;
 
 use super::agent::Setup;
 use super::pod::Errand;
-use super::{Engine, EngineError, JobState, Jobs, Wait, call};
+use super::{Engine, EngineError, JobState, Jobs, Prospects, call};
 use chaos::shrink::Interrupt;
 use chaos_os::sync::lock;
 use job::{SHARD, Template, list, text};
@@ -150,12 +150,13 @@ fn without_pod(job: &str, events: &io::Result<Value>) -> JobState {
                 .filter(|event| event["involvedObject"]["name"] == job);
             match own.max_by_key(|event| text(event, "/lastTimestamp")) {
                 Some(event) => refusal(text(event, "/message")),
-                None => (Wait::Blocked, "the job has no pod".to_owned()),
+                None => (Prospects::Blocked, "the job has no pod".to_owned()),
             }
         }
-        Err(error) => {
-            (Wait::Blocked, format!("the job has no pod, and its events cannot be read: {error}"))
-        }
+        Err(error) => (
+            Prospects::Blocked,
+            format!("the job has no pod, and its events cannot be read: {error}"),
+        ),
     };
     JobState::Waiting(wait, why)
 }

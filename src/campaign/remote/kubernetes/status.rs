@@ -1,14 +1,14 @@
 //! What the objects of Kubernetes say about a job.
 
 use super::job::{list, text};
-use crate::campaign::remote::Wait;
+use crate::campaign::remote::Prospects;
 use serde_json::Value;
 
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Status<'a> {
     /// Only its events say why.
     NoPod,
-    Waiting(Wait, String),
+    Waiting(Prospects, String),
     Running {
         pod: &'a str,
     },
@@ -23,7 +23,7 @@ pub(super) enum Status<'a> {
 /// `pods` are those of the job, and `container` is the one with chaos.
 pub(super) fn of<'a>(job: &Value, pods: &[&'a Value], container: &str) -> Status<'a> {
     if job["spec"]["suspend"] == true {
-        return Status::Waiting(Wait::Queued, "the job is suspended".to_owned());
+        return Status::Waiting(Prospects::Queued, "the job is suspended".to_owned());
     }
     let ending = ["Failed", "FailureTarget", "Complete"]
         .iter()
@@ -62,12 +62,15 @@ fn pending(pod: &Value, waiting: &Value) -> Status<'static> {
         list(pod, "/status/initContainerStatuses").iter().map(|status| &status["state"]["waiting"]);
     match first.chain([waiting]).find(|waiting| waiting.is_object()) {
         Some(waiting) if HOPELESS.contains(&text(waiting, "/reason")) => {
-            Status::Waiting(Wait::Refused, explanation(waiting))
+            Status::Waiting(Prospects::Refused, explanation(waiting))
         }
-        Some(waiting) => Status::Waiting(Wait::Blocked, explanation(waiting)),
+        Some(waiting) => Status::Waiting(Prospects::Blocked, explanation(waiting)),
         None => {
             let why = condition(pod, "PodScheduled", "False");
-            Status::Waiting(Wait::Blocked, why.unwrap_or_else(|| "the pod is pending".to_owned()))
+            Status::Waiting(
+                Prospects::Blocked,
+                why.unwrap_or_else(|| "the pod is pending".to_owned()),
+            )
         }
     }
 }
@@ -89,14 +92,14 @@ fn explanation(status: &Value) -> String {
 }
 
 /// What the message of a `FailedCreate` event means. Kubernetes has no other field for the cause.
-pub(super) fn refusal(message: &str) -> (Wait, String) {
+pub(super) fn refusal(message: &str) -> (Prospects, String) {
     let is_final = match message.contains("exceeded quota") {
         true => exceeds_whole_quota(message),
         false => ["is forbidden", "is invalid", "denied"].iter().any(|sign| message.contains(sign)),
     };
     // Each attempt has another name for the pod.
     let reason = message.split_once("is forbidden: ").map_or(message, |(_, reason)| reason);
-    (if is_final { Wait::Refused } else { Wait::Blocked }, reason.to_owned())
+    (if is_final { Prospects::Refused } else { Prospects::Blocked }, reason.to_owned())
 }
 
 /// Reads `requested: cpu=2,pods=1, used: …, limited: cpu=500m,pods=4`. Otherwise the exit of other pods would help.
@@ -123,23 +126,26 @@ fn quantity(text: &str) -> Option<f64> {
 
 #[cfg(test)]
 mod tests {
-    use super::{Status, Wait, of, refusal};
+    use super::{Prospects, Status, of, refusal};
     use serde_json::json;
 
     #[test]
     fn a_quota_is_final_only_if_one_pod_exceeds_it() {
         for (requested, limited, wait) in [
-            ("cpu=2", "cpu=8", Wait::Blocked),
-            ("cpu=2", "cpu=1500m", Wait::Refused),
-            ("cpu=2,memory=4Gi", "cpu=2,memory=4G", Wait::Refused),
-            ("memory=512Mi", "memory=1Gi", Wait::Blocked),
+            ("cpu=2", "cpu=8", Prospects::Blocked),
+            ("cpu=2", "cpu=1500m", Prospects::Refused),
+            ("cpu=2,memory=4Gi", "cpu=2,memory=4G", Prospects::Refused),
+            ("memory=512Mi", "memory=1Gi", Prospects::Blocked),
         ] {
             let reason = format!(
                 "exceeded quota: q, requested: {requested}, used: cpu=8, limited: {limited}"
             );
             assert_eq!(refusal(&format!("pods \"a\" is forbidden: {reason}")), (wait, reason));
         }
-        assert_eq!(refusal("Internal error occurred: failed calling webhook").0, Wait::Blocked);
+        assert_eq!(
+            refusal("Internal error occurred: failed calling webhook").0,
+            Prospects::Blocked
+        );
     }
 
     #[test]
@@ -148,9 +154,12 @@ mod tests {
         let waits = |reason| state(json!({ "waiting": { "reason": reason } }));
         let unplaced = json!({ "conditions": [{ "type": "PodScheduled", "status": "False", "message": "no node" }] });
         for (status, expected) in [
-            (waits("InvalidImageName"), Status::Waiting(Wait::Refused, "InvalidImageName".into())),
-            (waits("ErrImagePull"), Status::Waiting(Wait::Blocked, "ErrImagePull".into())),
-            (unplaced, Status::Waiting(Wait::Blocked, "no node".into())),
+            (
+                waits("InvalidImageName"),
+                Status::Waiting(Prospects::Refused, "InvalidImageName".into()),
+            ),
+            (waits("ErrImagePull"), Status::Waiting(Prospects::Blocked, "ErrImagePull".into())),
+            (unplaced, Status::Waiting(Prospects::Blocked, "no node".into())),
             (json!({ "phase": "Failed", "reason": "Evicted" }), Status::Lost("Evicted".into())),
             (
                 state(json!({ "terminated": { "reason": "OOMKilled" } })),

@@ -162,16 +162,16 @@ impl<'a> Console<'a> {
         };
         let members = self.process.processes().into_iter();
         let members = members.filter(|pid| getpgid(Some(Pid::from_raw(*pid))) == Ok(job));
-        let waits: Vec<Wait> = members.map(Wait::of).collect();
+        let waits: Vec<BlockedOn> = members.map(BlockedOn::of).collect();
         let is_raw = !mode.local_flags.contains(LocalFlags::ICANON);
-        let only_reads = waits.contains(&Wait::Terminal) && !waits.contains(&Wait::Other);
-        !waits.is_empty() && !waits.contains(&Wait::Nothing) && (is_raw || only_reads)
+        let only_reads = waits.contains(&BlockedOn::Terminal) && !waits.contains(&BlockedOn::Other);
+        !waits.is_empty() && !waits.contains(&BlockedOn::Nothing) && (is_raw || only_reads)
     }
 }
 
 /// What a process waits for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Wait {
+enum BlockedOn {
     Nothing,
     Terminal,
     /// A child, or the other end of a pipe.
@@ -179,13 +179,13 @@ enum Wait {
     Other,
 }
 
-impl Wait {
-    fn of(pid: i32) -> Wait {
+impl BlockedOn {
+    fn of(pid: i32) -> BlockedOn {
         let call = fs::read_to_string(format!("/proc/{pid}/syscall")).unwrap_or_default();
         let mut words = call.split(' ');
         match words.next().and_then(|number| number.parse().ok()) {
-            None => Wait::Nothing,
-            Some(libc::SYS_wait4 | libc::SYS_waitid) => Wait::Process,
+            None => BlockedOn::Nothing,
+            Some(libc::SYS_wait4 | libc::SYS_waitid) => BlockedOn::Process,
             Some(libc::SYS_read) => {
                 let file = words.next().and_then(|fd| {
                     let fd = u32::from_str_radix(fd.strip_prefix("0x")?, 16).ok()?;
@@ -193,13 +193,13 @@ impl Wait {
                 });
                 match file.unwrap_or_default() {
                     file if file.starts_with("/dev/pts") || file == Path::new("/dev/tty") => {
-                        Wait::Terminal
+                        BlockedOn::Terminal
                     }
-                    file if file.to_string_lossy().starts_with("pipe:") => Wait::Process,
-                    _ => Wait::Other,
+                    file if file.to_string_lossy().starts_with("pipe:") => BlockedOn::Process,
+                    _ => BlockedOn::Other,
                 }
             }
-            Some(_) => Wait::Other,
+            Some(_) => BlockedOn::Other,
         }
     }
 }

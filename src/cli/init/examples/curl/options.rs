@@ -4,9 +4,8 @@ use super::variables::Variables;
 use super::{BOUNDARY, Request};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use chaos::plan::http::is_json_lines;
-use percent_encoding::{
-    AsciiSet, CONTROLS, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode,
-};
+use chaos::text::URL_RESERVED;
+use percent_encoding::{CONTROLS, percent_decode_str, utf8_percent_encode};
 use std::collections::BTreeMap;
 
 /// The options that concern curl's output, or ask for what clients do anyway: without an argument, and with one.
@@ -16,7 +15,6 @@ const IGNORED_WITH_ARGUMENT: &str = "-o --output -w --write-out -c --cookie-jar 
 /// The other options without an argument.
 const FLAGS: &str = "-G --get -g --globoff --compressed --http2 --path-as-is";
 const FORM: &str = "application/x-www-form-urlencoded";
-const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 const LOCAL_HOSTS: [&str; 4] = ["localhost", "127.0.0.1", "0.0.0.0", "[::1]"];
 
 /// What the options of a command have said so far.
@@ -249,7 +247,7 @@ fn url_encoded(argument: &str, input: Option<&str>) -> Result<String, String> {
         (None, Some(at)) => (&argument[..at], content(&argument[at..], &['@'], input)?),
         (None, None) => ("", argument.to_owned()),
     };
-    let encode = |text| utf8_percent_encode(text, RESERVED).to_string().replace("%20", "+");
+    let encode = |text| utf8_percent_encode(text, URL_RESERVED).to_string().replace("%20", "+");
     let equals = if name.is_empty() { "" } else { "=" };
     let (mut encoded, mut rest) = (format!("{name}{equals}"), text.as_str());
     // The client encodes a variable when it fills it in.

@@ -5,7 +5,7 @@
 //! assertion, so only its traffic distinguishes an endless driver from one that hangs.
 
 use super::template;
-use crate::antithesis::quiet::{QuietRequests, Unfinished, Wait};
+use crate::antithesis::quiet::{CheckWindow, QuietRequests, Unfinished};
 use crate::process::cluster::services::inspect::service;
 use crate::process::cluster::state::Cluster;
 use crate::process::sockets::segments_sent;
@@ -101,7 +101,7 @@ async fn await_check(
         if service(&cluster.nodes[node]).is_done {
             return None;
         }
-        requests(cluster, node)?.unfinished(Wait { began, now: cluster.now(), expects_exit })
+        requests(cluster, node)?.unfinished(CheckWindow { began, now: cluster.now(), expects_exit })
     };
     let is_over = |cluster: &Cluster| cluster.has_crashed() || unfinished(cluster).is_none();
     if let Some(request) = requests(cluster, node).and_then(QuietRequests::last_check)
