@@ -10,7 +10,8 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 
-const VERSIONS: [&str; 6] = ["cf0f6e1", "210cc40", "d423be8d", "fb16be2d", "db2eda94", "abeb2777"];
+const VERSIONS: [&str; 7] =
+    ["cf0f6e1", "210cc40", "d423be8d", "fb16be2d", "db2eda94", "8fa84cdb", "abeb2777"];
 /// Those that saved runs of real processes.
 const LATER_VERSIONS: [&str; 2] = ["210cc40", "d423be8d"];
 
@@ -64,7 +65,7 @@ fn saved_failures_come_back() {
 
 #[test]
 fn a_stored_measurement_verifies_a_fix() {
-    for home in ["db2eda94", "abeb2777"].map(saved) {
+    for home in ["db2eda94", "8fa84cdb", "abeb2777"].map(saved) {
         assert!(home.chaos(&["replay", "run", "--verify"]).code(1).out.contains("✗ not fixed"));
         let workload = fs::read_to_string(home.path().join("small.yaml")).expect("a workload");
         home.write("small.yaml", &workload.replace(", mutant: ack-before-sync", ""));
