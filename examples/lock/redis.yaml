@@ -5,6 +5,5 @@ target:
   client: /usr/bin/python3 client.py
   api: lock
 nodes: 1
-clients: 3
 keys: 1
 lease: 1s

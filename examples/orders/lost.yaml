@@ -20,5 +20,4 @@ target:
       submit: 'POST /orders {"note": "${value}"}'
       confirm: { request: 'GET /orders/${id}', until: { /status: paid } }
   patience: 30s
-rate: 15/s
 recovery: 10s
