@@ -32,11 +32,11 @@ fn every_report_has_the_time_of_a_late_recovery() {
     let reports = reports(&home("writes 40", SET, ""), "--exact --deny-warnings", 0);
     for report in &reports {
         assert!(
-            report.contains("served again 4") && report.contains("after the kill of shop"),
+            report.contains("served again 4") && report.contains("after the `kill` fault of shop"),
             "{report}"
         );
     }
-    assert!(reports[1..].iter().all(|it| it.matches("kill of shop").count() == 2), "{reports:?}");
+    assert!(reports[1..].iter().all(|it| it.contains("kill of shop")), "{reports:?}");
     let row = &serde_json::from_str::<serde_json::Value>(&reports[0]).unwrap()["recovery"][0];
     assert!(
         row["services"][0] == "shop" && row["longest"].as_u64() > Some(40_000_000_000),

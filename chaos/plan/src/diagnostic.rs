@@ -77,6 +77,11 @@ impl Recovery {
             format!("{fault} of {}", names.join(" and "))
         }
     }
+
+    /// The same within a sentence, where `disk` or `links` alone would not read as a fault.
+    fn described(&self) -> String {
+        Recovery::cause(&format!("`{}` fault", self.fault), &self.services)
+    }
 }
 
 /// A kind of diagnostic.
@@ -278,7 +283,7 @@ diagnostics! {
     /// A process of the last leader exited after its election, and a log does not say which process printed a line.
     Warning "leader-unconfirmed" LeaderUnconfirmed
     => ("a process of the last leader has exited, so the cluster may have had no leader in the end"),
-    fix: "Let its supervisor print the `steps_down` line when the program exits, or add `status`";
+    fix: "Let its supervisor print the `steps_down` line when the program exits, or add `status`. If a short-lived hook prints the `leader` line, match a line of the daemon instead";
 
     /// A kind of fault was due several times, but its event never came, or it had no victim.
     Warning "fault-never-injected" FaultNeverInjected { kind: String, attempts: u64 }
@@ -530,7 +535,7 @@ diagnostics! {
     => ("a failover took longer than {}, or did not happen before its fault ended", span(*limit)),
     fix: "Set `failover` to enforce a limit";
 
-    /// A cluster did not serve, and these nodes had exited, did not listen, or had logged an error. Each has its last lines.
+    /// A cluster did not serve, and these nodes had exited, did not listen, or had logged an error. Each has that error or its last lines.
     Note "suspect-nodes" SuspectNodes { nodes: Vec<String> }
     => ("when a cluster did not serve, {}", nodes.join("; ")),
     fix: "Look for the cause in these nodes first";
@@ -567,7 +572,7 @@ diagnostics! {
 
     /// The slowest recovery took longer than 3 s, or 30 s with containers. The workload has no deadline, so it is valid.
     Note "late-recovery" LateRecovery { slowest: Recovery }
-    => ("served again {} after the {} ended", span(slowest.time), Recovery::cause(&slowest.fault, &slowest.services)),
+    => ("served again {} after the {} ended", span(slowest.time), slowest.described()),
     fix: "Set `recovery` to enforce a limit";
 
     /// Runs in real time stopped waiting early, because an exact run or an earlier run had failed alike for the whole time.

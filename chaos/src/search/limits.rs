@@ -92,6 +92,10 @@ pub(super) fn of_data(workload: &Workload, world: WorldKind, data: Data) -> Opti
         Data::Writes(_) => first(&[
             (!workload.has_default_rate, "`rate`"),
             (!workload.has_default_keys, "`keys`"),
+            (
+                workload.hot_keys.is_some() && workload.checks.contains(&Property::EVENTUAL),
+                "`hot_keys` (a default of `consistency: eventual`)",
+            ),
             (workload.hot_keys.is_some(), "`hot_keys`"),
             (!workload.refusals.is_empty(), "`refusals`"),
             invariants,
@@ -157,6 +161,9 @@ pub(super) fn describe(
     }
     let mut absent = faults::DefaultFaults::Thorough.kinds(workload.nodes);
     absent.retain(|kind| workload.faults.iter().all(|source| source.kind != *kind));
+    if workload.nodes == 1 {
+        absent.remove(faults::partition::KIND.name);
+    }
     let describe = |kind| {
         let implied = listed.iter().filter(|fault| fault.form().kind() == kind);
         let names = BTreeSet::from_iter(implied.map(|fault| fault.name.as_str()));

@@ -245,10 +245,16 @@ impl List<'_> {
             Some(role) if target.has_roles() => format!(" of {}", role.name),
             _ => String::new(),
         };
+        // A script takes the node that acknowledged the last write for the leader, unless one reports that it leads.
+        let (leader, follower) = if patterns::reports_leaders(self.workload) {
+            ("the leader", "a follower")
+        } else {
+            ("the last writer", "another node")
+        };
         match victim {
-            Victim::Leader if self.has_leader(replicas) => format!(" of the leader{role}"),
+            Victim::Leader if self.has_leader(replicas) => format!(" of {leader}{role}"),
             Victim::Leader => role,
-            Victim::Follower => format!(" of a follower{role}"),
+            Victim::Follower => format!(" of {follower}{role}"),
             Victim::Node(node) => format!(" of {}", target.names().of(node)),
             Victim::Role => format!(" of all nodes{role}"),
             Victim::Own if has_other_victims(form, self.workload) => " of several nodes".to_owned(),

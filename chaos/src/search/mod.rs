@@ -34,7 +34,7 @@ use ledger::{EntryId, Status};
 use schedule::{Charge, Schedule};
 use situation::Data;
 use state::State;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 /// The fewest runs of `-n auto`. Until then it has the plans of any other campaign.
@@ -68,6 +68,11 @@ pub struct Scope {
 
 impl Scope {
     pub const WHOLE: Scope = Scope { shard: 0, shards: 1, is_auto: false, has_list: true };
+}
+
+/// The kinds of fault that situations inject. With default faults, these are more than seeds sample.
+pub fn listed_kinds(workload: &Workload, world: WorldKind) -> BTreeSet<&'static str> {
+    listed::all(workload, world).iter().map(|fault| fault.form().kind()).collect()
 }
 
 /// The search in one workload.

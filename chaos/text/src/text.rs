@@ -58,6 +58,16 @@ pub fn shortened(text: &str, most: usize) -> Cow<'_, str> {
     }
 }
 
+/// Like [`shortened`], but also keeps the end, with half as many characters.
+pub fn both_ends(text: &str, most: usize) -> Cow<'_, str> {
+    let length = text.chars().count();
+    if length <= most + most / 2 {
+        return Cow::Borrowed(text);
+    }
+    let end: String = text.chars().skip(length - most / 2).collect();
+    Cow::Owned(format!("{}{end}", shortened(text, most)))
+}
+
 /// A key without the quotes of a text.
 pub fn bare(key: &Value) -> String {
     match key {
@@ -166,7 +176,7 @@ impl Paint {
 
 #[cfg(test)]
 mod tests {
-    use super::{lines, one_line, shortened, tail};
+    use super::{both_ends, lines, one_line, shortened, tail};
 
     #[test]
     fn control_characters_are_escaped() {
@@ -187,6 +197,8 @@ mod tests {
     fn long_texts_are_cut_at_characters_and_lines() {
         assert_eq!(shortened("äöü", 3), "äöü");
         assert_eq!(shortened("äöüß", 3), "äöü…");
+        assert_eq!(both_ends("äöü", 2), "äöü");
+        assert_eq!(both_ends("äöüß", 2), "äö…ß");
         assert_eq!(tail("one\ntwo\nthree", 9), ("three", 8));
         assert_eq!(tail("ääää", 3), ("ä", 6));
         assert_eq!(tail("short", 100), ("short", 0));

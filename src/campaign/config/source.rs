@@ -16,6 +16,17 @@ pub enum Source {
     Plan(Box<Plan>),
 }
 
+/// Those of the workload, and those that the search adds to the defaults.
+fn fault_names(workload: &Workload, options: &CampaignOptions) -> BTreeSet<String> {
+    let mut names = workload.fault_names();
+    if workload.is_external && !options.random {
+        let listed = search::listed_kinds(workload, options.world.kind());
+        let added = workload.implied_faults.iter().filter(|kind| listed.contains(*kind));
+        names.extend(added.map(|kind| (*kind).to_owned()));
+    }
+    names
+}
+
 impl Source {
     pub fn workloads(&self, options: &CampaignOptions) -> Vec<WorkloadStart> {
         match self {
@@ -26,7 +37,7 @@ impl Source {
                     target: own.target.name.clone(),
                     expect: own.expect,
                     requested: own.requested.clone(),
-                    faults: own.fault_names(),
+                    faults: fault_names(own, options),
                     clientless: own.target.is_clientless()
                         && !own.target.is_test()
                         && !own.target.is_election()

@@ -431,7 +431,7 @@ fn sums(tally: &Tally, end: &CampaignEnd, paint: Paint) -> String {
         _ => String::new(),
     };
     let stopped = if end.interrupted { "interrupted after" } else { "in" };
-    let time = format!("{stopped} {elapsed}");
+    let (time, comma) = (format!("{stopped} {elapsed}"), if end.interrupted { "," } else { "" });
     let no_faults = end.start.workloads.iter().all(|workload| workload.faults.is_empty());
     let faults = match (faults.effective, no_faults) {
         _ if end.start.workloads.iter().all(|workload| workload.test) => String::new(),
@@ -482,11 +482,11 @@ fn sums(tally: &Tally, end: &CampaignEnd, paint: Paint) -> String {
             let [valid, accepted, invalid, unknown] =
                 [*valid, tally.accepted, invalid - tally.accepted, *unknown].map(words::grouped);
             format!(
-                "{valid} valid, {accepted} accepted, {invalid} violated, {unknown} unknown {time}{faults}"
+                "{valid} valid, {accepted} accepted, {invalid} violated, {unknown} unknown{comma} {time}{faults}"
             )
         }
         _ => format!(
-            "{} valid, {} violated, {} unknown{} {time}{faults}",
+            "{} valid, {} violated, {} unknown{}{comma} {time}{faults}",
             words::grouped(*valid),
             words::grouped(*invalid),
             words::grouped(*unknown),

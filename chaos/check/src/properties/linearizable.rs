@@ -1,8 +1,8 @@
 //! Linearizability (Herlihy & Wing 1990): the operations could have happened one at a time, each at
 //! some instant between its call and its return. The `chaos-checker` crate decides it.
 
-use super::lost_element;
 use super::refusals::as_reads;
+use super::wrong_read;
 use chaos_checker::{
     Budget, Cause, Event, EventType, History, Kind, Operation, Retold, Value, Verdict as Checked,
 };
@@ -38,7 +38,7 @@ pub(crate) fn check_events(run: &Run<'_>, events: &[Event]) -> Verdict {
         Ok(Checked::Invalid(violation)) => {
             let mut evidence = evidence(&violation, &run.terms, events);
             evidence.flaw = flaw_without_owners(run, events).unwrap_or(evidence.flaw);
-            evidence.summary = lost_element::summary(run, &evidence).unwrap_or(evidence.summary);
+            evidence.summary = wrong_read::summary(run, &evidence).unwrap_or(evidence.summary);
             Verdict::Invalid(Box::new(explained(evidence, run.execution)))
         }
         Err(reason) => Verdict::Unknown(reason),

@@ -24,7 +24,6 @@ mod lease_fencing;
 pub(crate) mod linearizable;
 pub(crate) mod locks;
 mod lookup;
-mod lost_element;
 mod measure;
 pub(crate) mod no_crash;
 pub(crate) mod offsets;
@@ -45,6 +44,7 @@ pub(crate) mod termination;
 pub(crate) mod test_commands;
 pub(crate) mod transfers;
 mod validity;
+mod wrong_read;
 
 pub use chaos_plan::property::Property;
 pub(crate) use lookup::measure;

@@ -55,15 +55,16 @@ fn symptom(cluster: &Cluster, node: &Node, last_success: Nanos) -> Option<String
     let error = (older..lines.len()).rfind(|index| first_error(lines[*index], &[]).is_some());
     let needs_port = service
         .map_or_else(|| is_awaited(cluster, node), |service| !service.baseline.ports.is_empty());
+    let quote = |index: usize| format!("`{}`", without_colours(lines[index]).trim());
     let state = match node.crashed() {
         Some(crash) if crash.status != STILL_RUNNING => format!("exited ({})", crash.status),
         _ if needs_port && !listens(node) => "listens on no TCP port".to_owned(),
-        None if error.is_none() => return None,
-        _ => "logged an error".to_owned(),
+        // The last lines of a node that runs on say nothing about its error.
+        None => return error.map(|index| format!("logged an error: {}", quote(index))),
+        Some(_) => "logged an error".to_owned(),
     };
     let tail = lines.len().saturating_sub(LINES);
     let shown = error.filter(|error| *error < tail).into_iter().chain(tail..lines.len());
-    let quote = |index: usize| format!("`{}`", without_colours(lines[index]).trim());
     let mut quotes = Vec::from_iter(shown.map(quote));
     quotes.dedup();
     Some(match quotes[..] {
