@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Looks for known bugs of published software in exact runs, and prints the tables of docs/findings/known.md.
+"""Looks for known bugs of published software in exact runs, and prints tables of the results. See docs/findings/known.md.
 
 It exits with 1 if a bug was missed that chaos is known to find, and else with 69 if one could not be tried.
 With --generic a miss is no failure, and several commands can share --out.

@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Hunts with each workload for a while, with seeds that the ledger does not have, and adds the results to it.
 
-The command at the head of a workload names its software and its world. Without workloads, this prints the table of
-docs/findings/hunt.md. It exits with 1 if there was a violation, and else with the highest exit code of `chaos run`.
+The command at the head of a workload names its software and its world. Without workloads, this sums up the ledger
+in a table. It exits with 1 if there was a violation, and else with the highest exit code of `chaos run`.
 """
 
 import argparse

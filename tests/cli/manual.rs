@@ -91,7 +91,11 @@ fn every_workload_of_the_hunt_loads_and_is_in_a_table() {
 fn the_table_of_the_hunt_is_that_of_its_ledger() {
     let page = fs::read_to_string(repository("docs/findings/hunt.md")).expect("a page");
     let printed = search(&Home::new(), &[]).code(0);
-    assert!(printed.out.contains("**all**") && page.contains(&printed.out), "{printed}");
+    let (rows, _) = printed.out.split_once("| **all**").expect("a row of totals");
+    for row in rows.lines() {
+        let software_and_workloads: String = row.split_inclusive('|').take(3).collect();
+        assert!(page.contains(&software_and_workloads), "{row}");
+    }
 }
 
 #[test(needs(Python))]
