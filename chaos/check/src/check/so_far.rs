@@ -8,7 +8,11 @@ use chaos_plan::facts::Recorded;
 use chaos_plan::plan::Plan;
 
 /// A property that an unfinished execution violates, whatever follows.
-pub fn final_violation(plan: &Plan, so_far: &Recorded) -> Option<Property> {
+pub fn final_violation(plan: &Plan, mut so_far: Recorded) -> Option<Property> {
+    // Effects are recorded at the end of a run, and a fault with an effect may excuse a loss.
+    for fault in so_far.faults.iter_mut().filter(|fault| fault.applied.is_some()) {
+        fault.effect.get_or_insert_default();
+    }
     let of_safety = [
         Property::CONFIRMATION,
         Property::ELECTION_SAFETY,
@@ -22,7 +26,7 @@ pub fn final_violation(plan: &Plan, so_far: &Recorded) -> Option<Property> {
             || check.name().parse::<Level>().is_ok()
     });
     // In real time, other runs wait during this check.
-    let outcomes = check(&plan, so_far, &Budget { configurations: 100_000, ..Budget::default() });
+    let outcomes = check(&plan, &so_far, &Budget { configurations: 100_000, ..Budget::default() });
     let mut violations = outcomes.chunks(1).filter_map(foremost);
     violations.find(|violation| is_final(violation)).map(|violation| violation.property)
 }
@@ -35,4 +39,24 @@ pub fn is_final(violation: &Violation) -> bool {
     !(super::is_awaited(violation.property)
         || Property::OF_OUTCOME.contains(&violation.property)
         || may_be_late(violation))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testing::{fault, history};
+    use chaos_node::Nanos;
+    use chaos_plan::plan::AllowedLoss;
+    use chaos_property::FaultRecord;
+
+    #[test]
+    fn a_loss_is_not_final_while_a_disk_fault_may_excuse_it() {
+        for (at, expected) in [(2100, None), (2500, Some(Property::LINEARIZABLE))] {
+            let (mut plan, mut execution) = history("kv", "put=a put=b get=a");
+            plan.allowed_loss = Some(AllowedLoss::Recent(Nanos::from_millis(200)));
+            let disk = fault("disk", (at, at + 100), &[1], &[]);
+            execution.faults = vec![FaultRecord { effect: None, ..disk }];
+            assert_eq!(final_violation(&plan, execution.into()), expected, "{at}");
+        }
+    }
 }

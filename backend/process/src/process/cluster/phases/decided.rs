@@ -22,7 +22,7 @@ pub(super) fn look_for_violation(cluster: &Cluster, plan: &Plan, driver: &Driver
     cluster.overtime.violated.set(reported.map(|(property, _)| property).or_else(|| {
         final_violation(
             plan,
-            &Execution { trace: recorder.trace().to_vec(), ..driver.so_far()? }.into(),
+            Execution { trace: recorder.trace().to_vec(), ..driver.so_far()? }.into(),
         )
     }));
 }
