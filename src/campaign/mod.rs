@@ -106,6 +106,7 @@ impl Campaign {
         }
         let mut results = Results::new(self.spec.start.clone(), sinks);
         let (mut recalled, known) = (BTreeMap::new(), &Executions::default());
+        let mut resumed = Vec::new();
         if let Some((journal, _)) = self.resumed.take() {
             for run in journal.runs().unavailable()? {
                 if !run.progress.is_empty() {
@@ -113,7 +114,7 @@ impl Campaign {
                 }
                 results.recalled(run);
             }
-            findings::recall_shrunk(journal, &self.spec, &mut results);
+            resumed = findings::recall_shrunk(journal, &self.spec, &mut results);
         }
         match agent {
             None => {
@@ -140,7 +141,7 @@ impl Campaign {
         }
         let cached = TrialWorld::cached(&*world, known);
         let examined: &dyn World = if world.kind() == WorldKind::Exact { &cached } else { &*world };
-        self.examine(examined, targets, &interrupt, &mut results);
+        self.examine(examined, targets, &interrupt, &resumed, &mut results);
         if interrupt.is_set() {
             results.interrupted();
         }
@@ -155,10 +156,11 @@ impl Campaign {
         world: &dyn World,
         targets: &Targets,
         interrupt: &Interrupt,
+        resumed: &[findings::Interrupted],
         results: &mut Results,
     ) {
         let (spec, options) = (&self.spec, &self.spec.options.world);
-        let examiner = Examiner { spec, world, options, targets, interrupt };
+        let examiner = Examiner { spec, world, options, targets, interrupt, resumed };
         let is_search = matches!(spec.source, Source::Workloads(_));
         if !is_search && !results.so_far().has_met_failure() {
             return;

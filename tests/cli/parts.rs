@@ -2,6 +2,7 @@
 
 use crate::cli_support::{CALM, Ended, Home, names, program};
 use chaos_node::Rng;
+use serde_json::{Value, json};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -187,6 +188,35 @@ fn a_full_disk_stops_a_campaign_at_once_and_with_more_room_it_goes_on() {
     let (first, second) = ended.out.split_once("exit code 69\n").expect("the first is unsaved");
     assert!(first.contains("chaos run --resume small/"), "{ended}");
     assert!(second.contains("✓ 500 runs valid") && second.ends_with("exit code 0\n"), "{ended}");
+}
+
+#[test]
+fn a_resumed_campaign_continues_with_its_smallest_counterexample() {
+    for (step, shrinks) in [("shrinking", true), ("measurement", false)] {
+        let home = home();
+        let first = home.chaos(&["run", "w.yaml", "--sim", "--seed", "1", "-n", "20"]).code(1);
+        assert!(first.err.contains("shrinking"), "{first}");
+        let campaign = home.campaign("reports");
+        let file = campaign.join("campaign.json");
+        let read = || serde_json::from_slice::<Value>(&fs::read(&file).unwrap()).unwrap();
+        // What Ctrl-C leaves in that step. Shrinking never changes the name of the workload, so it marks this plan.
+        let mut stored = read();
+        let end = &mut stored["end"];
+        let unfinished =
+            json!({ "unfinished": { "step": step, "seed": end["shrunk"][0]["seed"] } });
+        end["remarks"] = json!([{ "workload": "w", "diagnostic": unfinished }]);
+        (end["interrupted"], end["shrunk"][0]["rate"]) = (json!(true), Value::Null);
+        end["causes"][0]["plan"]["workload"] = json!("marked");
+        fs::write(&file, stored.to_string()).unwrap();
+
+        let resumed = home.chaos(&["run", "--resume", campaign.to_str().unwrap()]).code(1);
+        assert_eq!(resumed.err.contains("shrinking"), shrinks, "{resumed}");
+        let folder = campaign.join(stored["end"]["shrunk"][0]["folder"].as_str().unwrap());
+        let plan = fs::read_to_string(folder.join("plan.json")).unwrap();
+        assert!(plan.contains("marked"), "{resumed}");
+        let is_measured = |shrunk: &Value| !shrunk["rate"].is_null();
+        assert!(read()["end"]["shrunk"].as_array().unwrap().iter().all(is_measured), "{resumed}");
+    }
 }
 
 #[test]

@@ -583,7 +583,7 @@ diagnostics! {
     /// A time limit, an interruption or an error ended the trials of a finding. Its id, counterexample or rate may change with more.
     Note "unfinished" Unfinished { step: Step, seed: u64, error: Option<String> }
     => ("{step} of run {seed} is unfinished{}", error.as_ref().map_or(String::new(), |error| format!(": {error}"))),
-    fix: "After an interruption or an error use `--resume`. For more time use `chaos shrink --time`, or `--exact` without `--budget`";
+    fix: "After an interruption or an error use `--resume`. If the time ran out, use `chaos shrink --time`. Only `--exact` without `--budget` has no time limit";
 
     /// Runs were unknown only because the machine stalled, so they were executed again with few others. Both executions are checked and saved.
     Note "repeated-after-stall" RepeatedAfterStall { runs: u64 }

@@ -191,7 +191,11 @@ impl Verification {
             _ if self.may_hide_failures() => {
                 format!("{} had no verdict on it", count(self.inconclusive, "further schedule"))
             }
-            None => "only a failure that a campaign has shrunk is measured".to_owned(),
+            None => {
+                "a campaign measures a failure after it has shrunk it. If that was interrupted, \
+                     undo your edit and use `chaos run --resume`"
+                    .to_owned()
+            }
             Some(None) => {
                 "too few failures were measured, so run a long campaign instead".to_owned()
             }

@@ -1,5 +1,6 @@
 //! Executes the experiments about a finding, and saves their trials beside its run.
 
+use super::recalled::Interrupted;
 use super::subject::Subject;
 use crate::campaign::config::options::WorldOptions;
 use crate::campaign::config::spec::Spec;
@@ -33,6 +34,8 @@ pub struct Examiner<'a> {
     pub options: &'a WorldOptions,
     pub targets: &'a Targets,
     pub interrupt: &'a Interrupt,
+    /// What the campaign had begun before it was resumed.
+    pub resumed: &'a [Interrupted],
 }
 
 impl Examiner<'_> {

@@ -1,4 +1,4 @@
-//! A resumed campaign keeps the counterexamples that it has finished.
+//! A resumed campaign keeps the counterexamples that it has finished, and continues the others.
 
 use crate::campaign::config::replay_command::ReplayCommand;
 use crate::campaign::config::spec::Spec;
@@ -6,28 +6,50 @@ use crate::campaign::store::folders;
 use crate::campaign::store::results::Results;
 use crate::record::{Cause, Remark};
 use crate::report::Journal;
-use chaos::diagnostic::Diagnostic;
+use chaos::diagnostic::{Diagnostic, Step};
 
-pub fn recall_shrunk(journal: Journal, spec: &Spec, results: &mut Results) {
+/// A finding whose shrinking or measurement was interrupted.
+pub struct Interrupted {
+    /// Its plan is the smallest one so far.
+    pub cause: Cause,
+    pub needs_shrinking: bool,
+    pub is_minimal: bool,
+}
+
+impl Interrupted {
+    pub fn is_of(&self, other: &Cause) -> bool {
+        let Cause { workload, seed, suspected, .. } = &self.cause;
+        (workload, *seed, suspected) == (&other.workload, other.seed, &other.suspected)
+    }
+}
+
+pub fn recall_shrunk(journal: Journal, spec: &Spec, results: &mut Results) -> Vec<Interrupted> {
     let Journal { shrunk, causes, remarks, ended, .. } = journal;
+    let mut interrupted = Vec::new();
     for mut run in shrunk {
         let Some(folder) = run.folder.as_deref().filter(|folder| folders::inside(folder)) else {
             continue;
         };
         let folder = spec.start.out.join(folder);
-        // An interruption may have stopped the shrinking, or the measurement that follows it.
-        let is_complete = ended || (!run.unfinished && run.rate.is_some());
         let is_own = |cause: &&Cause| {
             (&cause.workload, cause.seed, Some(&cause.suspected))
                 == (&run.workload, run.seed, run.suspected.as_ref())
         };
-        if let Some(cause) = causes.iter().find(is_own)
-            && is_complete
-            && folder.join("plan.json").is_file()
-        {
+        let Some(cause) = causes.iter().find(is_own).filter(|_| folder.join("plan.json").is_file())
+        else {
+            continue;
+        };
+        let needs_shrinking = remarks.iter().any(|remark| {
+            remark.workload == run.workload
+                && matches!(remark.diagnostic, Diagnostic::Unfinished { step: Step::Shrinking, seed, .. } if seed == run.seed)
+        });
+        if ended || (!needs_shrinking && run.rate.is_some()) {
             run.replay = ReplayCommand::of_folder(&folder, &spec.options.world).to_string();
             results.examined(cause.clone());
             results.shrunk(run, None);
+        } else {
+            let is_minimal = !run.unfinished;
+            interrupted.push(Interrupted { cause: cause.clone(), needs_shrinking, is_minimal });
         }
     }
     for Remark { workload, diagnostic } in remarks {
@@ -43,4 +65,5 @@ pub fn recall_shrunk(journal: Journal, spec: &Spec, results: &mut Results) {
             results.remark(&workload, diagnostic);
         }
     }
+    interrupted
 }

@@ -3,6 +3,7 @@
 use super::causes::MAX_FINDINGS;
 use super::elsewhere;
 use super::examiner::Examiner;
+use super::recalled::Interrupted;
 use super::subject::Subject;
 use crate::campaign::store::results::Results;
 use crate::campaign::worlds::trials::TrialWorld;
@@ -61,6 +62,19 @@ impl Examiner<'_> {
         start: (&Plan, Option<Recorded>),
         results: &mut Results,
     ) -> Shrunk {
+        let earlier = self.resumed.iter().find(|it| it.is_of(&subject.cause));
+        let mut start = start;
+        if let Some(Interrupted { cause, needs_shrinking, is_minimal }) = earlier
+            && let Some(plan) = cause.plan.as_deref()
+        {
+            (subject.cause.id, subject.cause.title) = (cause.id.clone(), cause.title.clone());
+            if !needs_shrinking && self.world.kind().is_deterministic() {
+                let trials = Trials { world: self.world, targets: self.targets, stop: &|| false };
+                let found = shrink::reproduce(plan, &self.goal(subject), trials);
+                return Shrunk { minimal: *is_minimal, ..found };
+            }
+            start = (plan, None);
+        }
         if self.world.kind().is_deterministic() {
             announce(subject, None, results);
         }
