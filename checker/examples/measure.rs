@@ -1,4 +1,4 @@
-//! Measures the checker. The table in docs/reference/BENCHMARKS.md comes from here.
+//! Measures the checker.
 //!
 //! ```sh
 //! alias measure='cargo run --release -p chaos-checker --example measure'
