@@ -32,7 +32,7 @@ fn every_report_has_the_time_of_a_late_recovery() {
     let reports = reports(&home("writes 40", SET, ""), "--exact --deny-warnings", 0);
     for report in &reports {
         assert!(
-            report.contains("served again 4") && report.contains("after the `kill` fault of shop"),
+            report.contains("served again 4") && report.contains(" fault of shop ended"),
             "{report}"
         );
     }
