@@ -31,12 +31,11 @@ fn run(quirk: &str, client: &str, keys: &str) -> Ended {
 fn every_report_has_the_time_of_a_late_recovery() {
     let reports = reports(&home("writes 40", SET, ""), "--exact --deny-warnings", 0);
     for report in &reports {
-        assert!(
-            report.contains("served again 4") && report.contains(" fault of shop ended"),
-            "{report}"
-        );
+        let text = report.replace("<code>", "`").replace("</code>", "`");
+        assert!(text.contains("served again 4"), "{report}");
+        assert!(text.contains("after the `kill` fault of shop ended"), "{report}");
     }
-    assert!(reports[1..].iter().all(|it| it.contains("kill of shop")), "{reports:?}");
+    assert!(reports[1..].iter().all(|it| it.matches("kill of shop").count() == 1), "{reports:?}");
     let row = &serde_json::from_str::<serde_json::Value>(&reports[0]).unwrap()["recovery"][0];
     assert!(
         row["services"][0] == "shop" && row["longest"].as_u64() > Some(40_000_000_000),

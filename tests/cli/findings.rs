@@ -30,19 +30,18 @@ fn ids(ended: &Ended, state: &str) -> Vec<String> {
 
 #[test(slow, needs(Kernel, Python))]
 fn three_bugs_are_three_findings() {
-    three_findings(&[1], "3");
+    three_findings(&[1]);
 }
 
 #[test(slow, needs(Kernel, Python))]
 fn three_bugs_are_three_findings_from_any_seed() {
-    // One kill of the store loses a job only if one is waiting, so some seeds need more than three runs.
-    three_findings(&[100, 200], "auto");
+    three_findings(&[100, 200]);
 }
 
-fn three_findings(seeds: &[u64], runs: &str) {
+fn three_findings(seeds: &[u64]) {
     let home = jobs("volatile no-lease fragile", "");
     for seed in seeds {
-        let ended = run(&home, &format!("--exact -n {runs} --seed {seed}")).code(1);
+        let ended = run(&home, &format!("--exact -n 3 --seed {seed}")).code(1);
         assert_eq!(ids(&ended, "new"), [STORE, WORKER, MONITOR], "{ended}");
         // Without shrinking, the faults in the title are those of the run that failed first.
         let report = ended.json();
