@@ -1,6 +1,7 @@
 //! What a fix of a violation needs, as a few kB of data.
 
 use chaos::check::Violation;
+use chaos::facts::log_times::{self, OUTPUT};
 use chaos::facts::notes::Exchange;
 use chaos::story::{self, Run};
 use chaos::text;
@@ -8,6 +9,7 @@ use chaos_node::{Nanos, Observation};
 use chaos_property::Timeline;
 use schemars::JsonSchema;
 use serde::Serialize;
+use std::borrow::Cow;
 
 /// Of facts, operations and faults: the last ones before the violation.
 const MAX_ITEMS: usize = 10;
@@ -140,9 +142,12 @@ fn operations(run: &Run<'_>, violation: &Violation, time: Nanos) -> Vec<Operatio
 
 fn log(run: &Run<'_>, moments: &[u64]) -> Vec<LineReport> {
     let names = run.names();
-    let lines = run.execution.log().filter(|line| !line.is_hidden()).filter_map(|line| {
-        let text = match &line.traced.observation {
-            Observation::Note { topic, text } if topic != "output" => {
+    let printed = log_times::lines(run.execution);
+    let observed = run.execution.log().filter(|line| !line.is_hidden());
+    let observed = observed.map(|line| line.traced);
+    let lines = printed.into_iter().map(Cow::Owned).chain(observed).filter_map(|line| {
+        let text = match &line.observation {
+            Observation::Note { topic, text } if topic != OUTPUT => {
                 short(&format!("[{topic}] {text}"))
             }
             Observation::Note { text, .. } => short(text),
@@ -151,7 +156,7 @@ fn log(run: &Run<'_>, moments: &[u64]) -> Vec<LineReport> {
             }
             _ => return None,
         };
-        Some(LineReport { time: line.traced.time.0, node: Some(names.of(line.traced.node)), text })
+        Some(LineReport { time: line.time.0, node: Some(names.of(line.node)), text })
     });
     let mut lines = Vec::from_iter(lines);
     lines.sort_by_cached_key(|line| moments.iter().map(|moment| moment.abs_diff(line.time)).min());

@@ -23,6 +23,16 @@ fn buffered_lines_are_evidence(flags: &str) {
 }
 
 #[test(needs(Namespaces))]
+fn the_json_of_a_finding_has_the_lines_that_its_nodes_printed() {
+    let home = Home::with(
+        "target: { run: 'echo leads 1; sleep 999', ready: leads, leader: 'leads (\\d)' }\nnodes: 2\nduration: 100ms\nfaults: []",
+    );
+    let report = home.uncached("run w.yaml --no-shrink --format json", &[]).code(1).json();
+    let log = report["findings"][0]["evidence"]["log"].as_array().unwrap();
+    assert!(log.iter().any(|line| line["node"] == "n1" && line["text"] == "leads 1"), "{report}");
+}
+
+#[test(needs(Namespaces))]
 fn buffered_lines_are_evidence_in_real_time() {
     buffered_lines_are_evidence("--seed 1");
 }
