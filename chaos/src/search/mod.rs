@@ -26,6 +26,7 @@ pub(crate) use patterns::simulated as simulated_patterns;
 
 use crate::diagnostic::Diagnostic;
 use crate::experiment::Probe;
+use crate::faults::slow_link;
 use crate::plan::{Disks, Lineage, Plan};
 use crate::workload::Workload;
 use crate::world::WorldKind;
@@ -70,9 +71,19 @@ impl Scope {
     pub const WHOLE: Scope = Scope { shard: 0, shards: 1, is_auto: false, has_list: true };
 }
 
-/// The kinds of fault that situations inject. With default faults, these are more than seeds sample.
-pub fn listed_kinds(workload: &Workload, world: WorldKind) -> BTreeSet<&'static str> {
-    listed::all(workload, world).iter().map(|fault| fault.form().kind()).collect()
+/// The kinds of fault that the search injects besides the default faults, which seeds sample.
+pub fn added_kinds(workload: &Workload, world: WorldKind) -> BTreeSet<&'static str> {
+    let mut kinds = BTreeSet::new();
+    for fault in listed::all(workload, world) {
+        if workload.implied_faults.contains(&fault.form().kind()) {
+            kinds.insert(fault.form().kind());
+        }
+        kinds.extend(fault.latency(workload).map(|latency| latency.kind()));
+    }
+    if patterns::has_slow_links(workload, world) {
+        kinds.insert(slow_link::KIND.name);
+    }
+    kinds
 }
 
 /// The search in one workload.

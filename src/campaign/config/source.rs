@@ -20,9 +20,8 @@ pub enum Source {
 fn fault_names(workload: &Workload, options: &CampaignOptions) -> BTreeSet<String> {
     let mut names = workload.fault_names();
     if workload.is_external && !options.random {
-        let listed = search::listed_kinds(workload, options.world.kind());
-        let added = workload.implied_faults.iter().filter(|kind| listed.contains(*kind));
-        names.extend(added.map(|kind| (*kind).to_owned()));
+        let added = search::added_kinds(workload, options.world.kind());
+        names.extend(added.into_iter().map(str::to_owned));
     }
     names
 }

@@ -14,6 +14,7 @@ use crate::faults::{Between, Fault, NodeSpec};
 use crate::network::{LinkParams, Ppm};
 use crate::plan::Property;
 use crate::plan::script::{Condition, ELECTION_LIMIT, FAILOVER, NodeRef, Selection, except};
+use crate::workload::Workload;
 use chaos_node::{Nanos, Rng};
 
 const REIGNS_PER_EPISODE: usize = 6;
@@ -100,6 +101,11 @@ pub(super) fn build(builder: &mut Builder<'_>, episodes: u64) {
         let chances = if builder.one_in(5) { Ingredients::DUEL } else { chances };
         Episode { builder, chances, away: Vec::new(), names: 0 }.play();
     }
+}
+
+/// A correct leader may stay while its messages are late, and then serves nobody in time.
+pub(super) fn slows_leaders(workload: &Workload) -> bool {
+    workload.has_default_faults && !workload.checks.contains(&Property::AVAILABILITY)
 }
 
 struct Episode<'a, 'b> {
@@ -213,9 +219,7 @@ impl Episode<'_, '_> {
 
     /// Takes the leader out, with as many followers as a majority can spare. Those that were away return.
     fn depose(&mut self) {
-        // A correct leader may stay while its messages are late, and then serves nobody in time.
-        let may_limp = !self.builder.workload.checks.contains(&Property::AVAILABILITY);
-        let fault = if self.has(self.chances.late) && may_limp {
+        let fault = if self.has(self.chances.late) && slows_leaders(self.builder.workload) {
             let delay = ladder(FAILOVER, FAILOVER * 3, &mut self.builder.rng);
             Some(SlowLink { victims: NodeSpec::One, delay }.into())
         } else {

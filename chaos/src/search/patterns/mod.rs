@@ -77,6 +77,12 @@ impl Family {
     }
 }
 
+pub(super) fn has_slow_links(workload: &Workload, world: WorldKind) -> bool {
+    churn::slows_leaders(workload)
+        && !workload.target.is_election()
+        && Family::Churn.applies(workload, world)
+}
+
 pub(super) fn reports_leaders(workload: &Workload) -> bool {
     match &workload.target.server {
         Some(server) => server.reports_leaders(),
