@@ -1,7 +1,7 @@
 //! The findings of a campaign: its failures, grouped by what they need.
 //!
-//! Only one run of each finding is examined. Another failure with its symptom counts for it if its run had all faults
-//! that the finding needs. That guess is never made for an accepted finding, where it would hide something.
+//! Another failure with the symptom of a finding counts for it if its run had all faults that the finding needs, unless
+//! a trial shows that it has another cause. That guess is never made for an accepted finding, where it would hide something.
 
 use super::end::{CampaignEnd, Recurrence};
 use super::run::{Cause, Control, RunRecord, ShrunkRun};
@@ -178,18 +178,23 @@ impl CampaignEnd {
 
     /// Those with the fewest needs first.
     pub fn findings_of<'a>(&'a self, workload: &'a WorkloadStart) -> Vec<Finding<'a>> {
-        let groups = self.runs.part(&workload.name).into_iter().flat_map(|part| &part.suspicions);
-        let mut groups: Vec<_> =
-            groups.filter_map(|(key, runs)| self.group(workload, key, runs)).collect();
-        groups.sort_by_key(|it| (it.id.size(), it.id.is_ambiguous(), it.example.seed));
         let mut all: Vec<Finding<'_>> = Vec::new();
-        for group in groups {
+        for group in self.groups_of(workload) {
             match all.iter_mut().find(|it| it.includes(&group)) {
                 Some(finding) => finding.absorb(group),
                 None => all.push(group),
             }
         }
         all
+    }
+
+    /// Its findings before one [includes](Finding::includes) another. Those with the fewest needs come first.
+    pub fn groups_of<'a>(&'a self, workload: &'a WorkloadStart) -> Vec<Finding<'a>> {
+        let groups = self.runs.part(&workload.name).into_iter().flat_map(|part| &part.suspicions);
+        let mut groups: Vec<_> =
+            groups.filter_map(|(key, runs)| self.group(workload, key, runs)).collect();
+        groups.sort_by_key(|it| (it.id.size(), it.id.is_ambiguous(), it.example.seed));
+        groups
     }
 
     /// The runs with the same symptom and suspects.

@@ -253,6 +253,13 @@ pub struct Cause {
     pub passes: PassLog,
 }
 
+impl Cause {
+    /// Identifies the failure that it explains.
+    pub fn key(&self) -> (&str, u64, &Id) {
+        (&self.workload, self.seed, &self.suspected)
+    }
+}
+
 /// A diagnostic about the trials of a finding.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Remark {

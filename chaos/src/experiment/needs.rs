@@ -81,6 +81,26 @@ pub async fn narrow(lab: Lab, run: Case, signature: Signature) -> Narrowed {
     }
 }
 
+/// The symptom of a run with only these of its suspects, in the run's own schedule.
+pub async fn with_only(lab: Lab, run: Case, signature: Signature, kept: Needs) -> Option<Case> {
+    lab.learn(&run);
+    let mut plans = vec![run.restricted(run.find(&signature)?, &kept)];
+    if lab.context.world == WorldKind::Exact {
+        shorten(&mut plans, &run, &signature);
+    }
+    let is_new = |found: &Failure| {
+        found.id.needs.is_subset(&kept) && !found.id.is_covered_by(&lab.context.accepted)
+    };
+    let mut trials = with_fewer_faults(&lab, plans, 0..1);
+    loop {
+        let (_, trial) = trials.next().await?;
+        if trial.find(&signature).is_some_and(is_new) {
+            drop(trials);
+            return with_all_checks(&lab, trial, &run.plan, &signature).await;
+        }
+    }
+}
+
 /// None if the failure is too rare for its absence to mean anything.
 async fn schedules_to_recur(lab: &Lab, case: &Case, signature: &Signature) -> Option<usize> {
     let mut plans = vec![case.plan.clone()];

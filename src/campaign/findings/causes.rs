@@ -3,10 +3,11 @@
 use super::examiner::Examiner;
 use super::subject::Subject;
 use crate::campaign::store::results::Results;
-use crate::record::{CampaignEvent, Control, Finding, State};
+use crate::record::{CampaignEvent, Control, Finding, State, WorkloadStart};
 use chaos::diagnostic::Step;
 use chaos::experiment::{control, needs};
-use chaos::finding::Case;
+use chaos::finding::needs::{Needs, unexplained};
+use chaos::finding::{Case, Id};
 use chaos::plan::{Plan, Property};
 use chaos::world::WorldKind;
 use chaos_checker::Budget;
@@ -51,14 +52,36 @@ impl Examiner<'_> {
                 let next =
                     results.so_far().findings_of(workload).iter().find(is_open).map(Subject::of);
                 let (Some(mut subject), false) = (next, self.interrupt.is_set()) else { break };
-                self.find_cause(&mut subject, results);
+                if let Some(run) = self.case(&subject.run) {
+                    self.find_cause(&mut subject, run, results);
+                }
+                results.examined(subject.cause);
+            }
+            self.find_hidden_causes(workload, results);
+        }
+    }
+
+    /// A failure that counts for a finding, but had further faults, is repeated with only those.
+    fn find_hidden_causes(&self, workload: &WorkloadStart, results: &mut Results) {
+        let mut tried = BTreeSet::new();
+        while tried.len() < MAX_FINDINGS && !self.interrupt.is_set() {
+            let Some((mut subject, kept)) = next_guess(results, workload, &tried) else { return };
+            tried.insert(subject.failure.id.clone());
+            let Some(run) = self.case(&subject.run) else { continue };
+            results.emit(&CampaignEvent::Examining(Box::new(subject.run.clone())));
+            let function = |lab| needs::with_only(lab, run, subject.signature.clone(), kept);
+            if let Some(case) = self.conclude(Step::Needs, &subject.run, results, function)
+                && let Some(failure) = case.find(&subject.signature)
+            {
+                subject.learn(failure, &self.context(&subject.run).accepted);
+                subject.cause.plan = Some(Box::new(case.plan.clone()));
+                self.find_cause(&mut subject, case, results);
                 results.examined(subject.cause);
             }
         }
     }
 
-    fn find_cause(&self, subject: &mut Subject, results: &mut Results) {
-        let Some(run) = self.case(&subject.run) else { return };
+    fn find_cause(&self, subject: &mut Subject, run: Case, results: &mut Results) {
         // The trials of a counterexample take a fraction of the time.
         let small = self.shrink_early(subject, &run, results);
         results.emit(&CampaignEvent::Examining(Box::new(subject.run.clone())));
@@ -112,6 +135,20 @@ impl Examiner<'_> {
             }
         }
     }
+}
+
+/// A failure that was not examined because a finding covers it, and its suspects that no such finding needs.
+fn next_guess(
+    results: &Results,
+    workload: &WorkloadStart,
+    tried: &BTreeSet<Id>,
+) -> Option<(Subject, Needs)> {
+    let mut groups = results.so_far().groups_of(workload);
+    groups.retain(|group| group.state == State::New);
+    let (open, known): (Vec<_>, Vec<_>) = groups.iter().partition(|group| group.is_provisional);
+    let known = known.iter().map(|finding| finding.id.clone()).collect();
+    let mut open = open.iter().filter(|group| group.cause.is_none() && !tried.contains(&group.id));
+    open.find_map(|group| Some((Subject::of(group), unexplained(&group.id, &known)?)))
 }
 
 /// Whether each finding of a property has a script that passes without its faults, which was its control.

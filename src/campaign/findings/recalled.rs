@@ -16,13 +16,6 @@ pub struct Interrupted {
     pub is_minimal: bool,
 }
 
-impl Interrupted {
-    pub fn is_of(&self, other: &Cause) -> bool {
-        let Cause { workload, seed, suspected, .. } = &self.cause;
-        (workload, *seed, suspected) == (&other.workload, other.seed, &other.suspected)
-    }
-}
-
 pub fn recall_shrunk(journal: Journal, spec: &Spec, results: &mut Results) -> Vec<Interrupted> {
     let Journal { shrunk, causes, remarks, ended, .. } = journal;
     let mut interrupted = Vec::new();
@@ -31,10 +24,8 @@ pub fn recall_shrunk(journal: Journal, spec: &Spec, results: &mut Results) -> Ve
             continue;
         };
         let folder = spec.start.out.join(folder);
-        let is_own = |cause: &&Cause| {
-            (&cause.workload, cause.seed, Some(&cause.suspected))
-                == (&run.workload, run.seed, run.suspected.as_ref())
-        };
+        let own = run.suspected.as_ref().map(|id| (&*run.workload, run.seed, id));
+        let is_own = |cause: &&Cause| Some(cause.key()) == own;
         let Some(cause) = causes.iter().find(is_own).filter(|_| folder.join("plan.json").is_file())
         else {
             continue;

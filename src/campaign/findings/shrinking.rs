@@ -62,7 +62,8 @@ impl Examiner<'_> {
         start: (&Plan, Option<Recorded>),
         results: &mut Results,
     ) -> Shrunk {
-        let earlier = self.resumed.iter().find(|it| it.is_of(&subject.cause));
+        let earlier =
+            self.resumed.iter().find(|earlier| earlier.cause.key() == subject.cause.key());
         let mut start = start;
         if let Some(Interrupted { cause, needs_shrinking, is_minimal }) = earlier
             && let Some(plan) = cause.plan.as_deref()

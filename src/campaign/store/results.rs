@@ -123,11 +123,7 @@ impl Results {
 
     /// Replaces what was known about this failure.
     pub fn examined(&mut self, cause: Cause) {
-        let is_same = |it: &Cause| {
-            (&it.workload, it.seed, &it.suspected)
-                == (&cause.workload, cause.seed, &cause.suspected)
-        };
-        self.end.causes.retain(|it| !is_same(it));
+        self.end.causes.retain(|known| known.key() != cause.key());
         self.end.causes.push(cause);
     }
 

@@ -95,6 +95,21 @@ pub fn strongest(needs: &Needs) -> Needs {
     needs - &needs.iter().filter_map(Need::implied).collect()
 }
 
+/// The suspects of a failure that remain without the faults of the findings that cover it. None if no other fault remains.
+pub fn unexplained(failure: &Id, findings: &BTreeSet<Id>) -> Option<Needs> {
+    let mut others = failure.needs.clone();
+    let mut explained = Needs::new();
+    for finding in findings.iter().filter(|finding| finding.covers(failure)) {
+        if finding.needs.is_empty() {
+            return None;
+        }
+        let removed = strongest(&finding.needs);
+        others.retain(|need| need.with_implied().is_disjoint(&removed));
+        explained.extend(finding.needs.iter().cloned());
+    }
+    (!explained.is_empty() && !others.is_subset(&explained)).then_some(others)
+}
+
 /// Classifies the faults of a plan for one symptom.
 pub(super) struct Classifier<'a> {
     pub(super) plan: &'a Plan,

@@ -1,4 +1,4 @@
-use super::needs::Classifier;
+use super::needs::{Classifier, unexplained};
 use super::*;
 use crate::check::check;
 use crate::testing::{fault, history, plan};
@@ -182,6 +182,23 @@ fn avoiding_a_finding_never_removes_all_faults() {
         let mut plan = with_faults(kinds).0;
         avoid(&mut plan, &id(known));
         assert_eq!(Vec::from_iter(plan.all_faults().map(chaos_plan::faults::Fault::kind)), left);
+    }
+}
+
+#[test]
+fn the_suspects_that_no_known_finding_needs_are_unexplained() {
+    for (failure, known, left) in [
+        ("x@restart:a+restart:b", &["x@restart:a"][..], Some("x@restart:b")),
+        ("x@restart+network+clock", &["x@restart", "x@clock"], Some("x@network")),
+        ("x@power-cut+network", &["x@restart"], Some("x@network")),
+        ("x@power-cut+network", &["x@power-cut"], Some("x@restart+network")),
+        ("x@power-cut", &["x@power-cut"], None),
+        ("x@power-cut", &["x@restart"], None),
+        ("x@restart+network", &["x"], None),
+        ("x@restart+network", &["y@restart", "x@clock"], None),
+    ] {
+        let known = known.iter().map(|text| id(text)).collect();
+        assert_eq!(unexplained(&id(failure), &known), left.map(|text| id(text).needs), "{failure}");
     }
 }
 

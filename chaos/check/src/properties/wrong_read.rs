@@ -16,7 +16,7 @@ pub(super) fn summary(run: &Run<'_>, evidence: &Evidence) -> Option<String> {
     let involved = Vec::from_iter(run.timeline.operations.iter().filter(is_involved));
     let blamed = |f| {
         let mut reads = involved.iter().copied().filter(|read| is_whole_read(read, f));
-        reads.find(|read| ended(read) == evidence.time)
+        reads.find(|read| acknowledged(read) == evidence.time)
     };
     match run.terms.model {
         "set" | "log" => {
@@ -32,7 +32,7 @@ fn is_whole_read(operation: &Operation<'_>, f: &str) -> bool {
     operation.call.f == f && operation.call.value.is_nil()
 }
 
-fn ended(operation: &Operation<'_>) -> Option<Nanos> {
+fn acknowledged(operation: &Operation<'_>) -> Option<Nanos> {
     operation.ok().map(|end| Nanos(end.time.0))
 }
 
@@ -54,7 +54,7 @@ fn lost(run: &Run<'_>, involved: &[&Operation<'_>], read: &Operation<'_>) -> Opt
     let add = involved.iter().copied().find(is_lost).or_else(|| earlier().find(is_lost))?;
     let origin = match add.ok()?.node.as_deref() {
         Some(INITIAL_STATE) => "existed before the run".to_owned(),
-        _ => format!("was acknowledged at {}", At(ended(add)?)),
+        _ => format!("was acknowledged at {}", At(acknowledged(add)?)),
     };
     let element = &add.call.value;
     let link = match differing_nodes(run, read, element) {
@@ -85,13 +85,13 @@ fn restored(run: &Run<'_>, involved: &[&Operation<'_>], read: &Operation<'_>) ->
         Some(nodes) => format!(" and is not in the last read at {nodes}, but"),
         None => ", and".to_owned(),
     };
-    let at = At(ended(remove)?);
+    let at = At(acknowledged(remove)?);
     Some(format!("{element} was removed at {at}{link} is still in {}", described(read)?))
 }
 
 fn described(read: &Operation<'_>) -> Option<String> {
     let (key, client) = (read.key(), read.call.process);
-    Some(format!("the read of {} by client {client} at {}", bare(&key), At(ended(read)?)))
+    Some(format!("the read of {} by client {client} at {}", bare(&key), At(acknowledged(read)?)))
 }
 
 /// The nodes whose last reads disagree with this one about an element, if all of these reads follow the faults.
