@@ -153,7 +153,8 @@ fn an_accepted_finding_does_not_fail_the_verification_of_another() {
     assert!(verify().code(64).err.contains("w.yaml"));
     home.write("w.yaml", &format!("{workload}accept: {{ '{STORE}': by design }}"));
     // The failure was not shrunk, so its rate is unknown.
-    verify().code(3);
+    let ended = verify().code(3);
+    assert!(ended.err.contains("warning: this failure was never measured"), "{ended}");
 }
 
 #[test(slow, needs(Kernel))]

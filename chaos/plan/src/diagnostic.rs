@@ -548,7 +548,7 @@ diagnostics! {
     /// The campaign ended before its list of situations was done.
     Note "situations-left" SituationsLeft { tried: u64, total: u64, runs: u64, examples: Vec<String> }
     => ("tried {tried} of {total} situations; the rest takes about {}, and includes {}", count(*runs, "run"), examples.join("; ")),
-    fix: "`-n auto` runs until the list is done";
+    fix: "`-n auto` without `--budget` runs until the list is done";
 
     /// The campaign has reached the end of its list of situations. That is no proof that the system is correct.
     Note "situations-tried" SituationsTried { tried: u64, total: u64, examples: Vec<String> }

@@ -123,6 +123,11 @@ impl Terminal {
         for version in &start.versions {
             self.say(&format!("under test: {}", text::one_line(version)))?;
         }
+        if start.verifies.as_ref().is_some_and(|finding| finding.before.is_none()) {
+            self.say(
+                "warning: this failure was never measured, so these runs can only show that it is not fixed",
+            )?;
+        }
         // The summary repeats the warnings, but they may be a reason to stop a long campaign now.
         let mut early: Vec<_> = start.diagnostics().into_iter().map(|it| (it, None)).collect();
         for workload in &start.workloads {

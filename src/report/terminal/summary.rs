@@ -218,9 +218,13 @@ fn diagnostics(out: &mut String, end: &CampaignEnd, detail: Detail, paint: Paint
     for note in &notes {
         match note.diagnostic {
             Diagnostic::SituationsLeft { tried, total, runs, .. } => {
+                let rest = match end.start.runs {
+                    Some(_) => "`-n auto` tries the rest in",
+                    None => "the rest would have taken",
+                };
                 let _ = writeln!(
                     out,
-                    "search   {tried} of {total} situations; `-n auto` tries the rest in about {}",
+                    "search   {tried} of {total} situations; {rest} about {}",
                     words::count(runs, "run")
                 );
             }

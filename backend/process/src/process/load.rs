@@ -35,8 +35,8 @@ impl Load {
         let average =
             self.average.as_ref().map(|it| format!("load average {it}, ")).unwrap_or_default();
         format!(
-            "the machine is busy ({average}a thread gets {} % of a CPU): starting with {clusters} of {usual} \
-             clusters at once",
+            "the machine is busy ({average}a thread gets {} % of a CPU): starting with {clusters} clusters \
+             at once instead of {usual}",
             self.share
         )
     }

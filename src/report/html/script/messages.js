@@ -229,10 +229,11 @@ const drawMessages = (canvas, scene) => {
   else {
     const number = seen.rows.length / axis.views;
     const style = { width: number > 300 ? 1 : 1.4, arrows: number < 600 };
+    // Texts come first, so that they hide no arrow.
+    if (number <= MOST_WORDS && axis.width > 560) drawWords(g, seen.rows, scene);
     g.globalAlpha = number > 800 ? 0.6 : 1;
     for (const row of seen.rows) drawMessage(g, row, scene, style);
     g.globalAlpha = 1;
-    if (number <= MOST_WORDS && axis.width > 560) drawWords(g, seen.rows, scene);
   }
   const marked = scene.related.filter(({ kind }) => kind === 'message').slice(0, 200);
   for (const { row } of marked) drawMessage(g, row, scene, { colour: c.focus, width: 2, arrows: true });
