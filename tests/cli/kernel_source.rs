@@ -3,7 +3,7 @@
 #![cfg(target_arch = "x86_64")]
 
 use crate::cli_support::{Ended, Home, names};
-use chaos_cli::exact::kernel::fetch;
+use chaos_cli::exact::kernel::{fetch, find};
 use chaos_cli::process::find_program;
 use std::fs;
 use std::io::{BufRead, BufReader, Write};
@@ -71,6 +71,23 @@ fn serve(status: &str, length: usize, body: &str) -> String {
         stream.write_all(response.as_bytes()).unwrap();
     });
     url
+}
+
+#[test(slow, needs(Kernel))]
+fn a_kernel_that_works_is_not_built_again() {
+    let (machine, cache) = (Machine::new(), Home::new());
+    let kernel = || {
+        let mut command = machine.0.command(&["kernel"]);
+        command.env("XDG_CACHE_HOME", cache.path());
+        command.env("PATH", machine.0.path());
+        Ended::from(command.output().unwrap())
+    };
+    fs::create_dir(cache.path().join("chaos")).unwrap();
+    cache.write("chaos/linux", "no kernel");
+    assert!(kernel().code(69).err.contains("curl"));
+    fs::remove_file(cache.path().join("chaos/linux")).unwrap();
+    cache.install(&find(None).unwrap().path, "chaos/linux");
+    assert!(kernel().code(0).out.contains("is already built"));
 }
 
 const SHA256_OF_ABC: &str = "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad";

@@ -4,7 +4,7 @@ use crate::campaign::interrupt_on_signals;
 use crate::cli::args::KernelArgs;
 use crate::cli::exit::{Blame, ExitCode, Failure};
 use crate::cli::say::{complain, say};
-use crate::platform::exact::kernel::{BuildError, LinuxSource, build, cached};
+use crate::platform::exact::kernel::{BuildError, LinuxSource, build, cached, find};
 use anyhow::Context;
 
 pub(super) fn kernel(args: &KernelArgs) -> Result<ExitCode, Failure> {
@@ -17,6 +17,15 @@ pub(super) fn kernel(args: &KernelArgs) -> Result<ExitCode, Failure> {
         (None, None) if args.debian => LinuxSource::Debian,
         (None, None) => LinuxSource::KernelOrg,
     };
+    if matches!(source, LinuxSource::KernelOrg)
+        && args.output.is_none()
+        && let Ok(kernel) = find(Some(&output))
+        && super::doctor::boot(kernel.clone()).is_ok()
+    {
+        let (version, path) = (kernel.version, kernel.path.display());
+        say(&format!("Linux {version} is already built. To build it again, delete {path}\n"))?;
+        return Ok(ExitCode::Valid);
+    }
     match build(source, &output, &interrupt, &complain) {
         Ok(kernel) => {
             say(&format!("built Linux {}: {}\n", kernel.version, kernel.path.display()))?;
