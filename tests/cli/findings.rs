@@ -55,6 +55,20 @@ fn three_findings(seeds: &[u64]) {
 }
 
 #[test(slow, needs(Kernel, Python))]
+fn a_finished_campaign_keeps_its_findings_when_it_is_resumed_after_a_fix() {
+    let home = jobs("volatile", "");
+    let findings = |ended: Ended| ended.code(1).json()["findings"].clone();
+    let before = findings(run(&home, "--exact -n 2 --seed 1"));
+    assert_eq!(before[0]["id"], STORE);
+    home.write("bugs", "");
+    let resume = format!("run --resume {} --format json", home.campaign("reports").display());
+    let after = findings(home.uncached(&resume, &[]));
+    for key in ["id", "provisional", "runs"] {
+        assert!(!before[0][key].is_null() && after[0][key] == before[0][key], "{before}\n{after}");
+    }
+}
+
+#[test(slow, needs(Kernel, Python))]
 fn an_accepted_finding_hides_no_other_cause_of_its_symptom() {
     let home = jobs("volatile no-lease", &format!("accept:\n  {STORE}: in memory by design"));
     let ended = run(&home, "--exact -n 3 --seed 1").code(1);

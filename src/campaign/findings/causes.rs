@@ -6,8 +6,8 @@ use crate::campaign::store::results::Results;
 use crate::record::{CampaignEvent, Control, Finding, State, WorkloadStart};
 use chaos::diagnostic::Step;
 use chaos::experiment::{control, needs};
+use chaos::finding::Case;
 use chaos::finding::needs::{Needs, unexplained};
-use chaos::finding::{Case, Id};
 use chaos::plan::{Plan, Property};
 use chaos::world::WorldKind;
 use chaos_checker::Budget;
@@ -19,7 +19,9 @@ pub(super) const MAX_FINDINGS: usize = 12;
 impl Examiner<'_> {
     /// One for each property that the server of a workload has violated.
     pub fn run_controls(&self, results: &mut Results) {
-        let (start, mut seen) = (&self.spec.start, BTreeSet::new());
+        let (start, controls) = (&self.spec.start, results.so_far().controls.iter());
+        let mut seen: BTreeSet<_> =
+            controls.map(|control| (control.workload.clone(), control.property)).collect();
         for run in results.first_of_each_kind() {
             let (Some(violation), Some(plan)) = (run.violation(), self.spec.plan_of(&run)) else {
                 continue;
@@ -63,22 +65,28 @@ impl Examiner<'_> {
 
     /// A failure that counts for a finding, but had further faults, is repeated with only those.
     fn find_hidden_causes(&self, workload: &WorkloadStart, results: &mut Results) {
-        let mut tried = BTreeSet::new();
-        while tried.len() < MAX_FINDINGS && !self.interrupt.is_set() {
-            let Some((mut subject, kept)) = next_guess(results, workload, &tried) else { return };
-            tried.insert(subject.failure.id.clone());
-            let Some(run) = self.case(&subject.run) else { continue };
-            results.emit(&CampaignEvent::Examining(Box::new(subject.run.clone())));
-            let function = |lab| needs::with_only(lab, run, subject.signature.clone(), kept);
-            if let Some(case) = self.conclude(Step::Needs, &subject.run, results, function)
+        for _ in 0..MAX_FINDINGS {
+            let (Some((mut subject, kept)), false) =
+                (next_guess(results, workload), self.interrupt.is_set())
+            else {
+                return;
+            };
+            if let Some(case) = self.with_only(kept, &subject, results)
                 && let Some(failure) = case.find(&subject.signature)
             {
                 subject.learn(failure, &self.context(&subject.run).accepted);
                 subject.cause.plan = Some(Box::new(case.plan.clone()));
                 self.find_cause(&mut subject, case, results);
-                results.examined(subject.cause);
             }
+            results.examined(subject.cause);
         }
+    }
+
+    fn with_only(&self, kept: Needs, subject: &Subject, results: &mut Results) -> Option<Case> {
+        let run = self.case(&subject.run)?;
+        results.emit(&CampaignEvent::Examining(Box::new(subject.run.clone())));
+        let function = |lab| needs::with_only(lab, run, subject.signature.clone(), kept);
+        self.conclude(Step::Needs, &subject.run, results, function)
     }
 
     fn find_cause(&self, subject: &mut Subject, run: Case, results: &mut Results) {
@@ -138,16 +146,12 @@ impl Examiner<'_> {
 }
 
 /// A failure that was not examined because a finding covers it, and its suspects that no such finding needs.
-fn next_guess(
-    results: &Results,
-    workload: &WorkloadStart,
-    tried: &BTreeSet<Id>,
-) -> Option<(Subject, Needs)> {
+fn next_guess(results: &Results, workload: &WorkloadStart) -> Option<(Subject, Needs)> {
     let mut groups = results.so_far().groups_of(workload);
     groups.retain(|group| group.state == State::New);
     let (open, known): (Vec<_>, Vec<_>) = groups.iter().partition(|group| group.is_provisional);
     let known = known.iter().map(|finding| finding.id.clone()).collect();
-    let mut open = open.iter().filter(|group| group.cause.is_none() && !tried.contains(&group.id));
+    let mut open = open.iter().filter(|group| group.cause.is_none());
     open.find_map(|group| Some((Subject::of(group), unexplained(&group.id, &known)?)))
 }
 

@@ -1,4 +1,4 @@
-//! A resumed campaign keeps the counterexamples that it has finished, and continues the others.
+//! A resumed campaign keeps the causes and counterexamples that it has finished, and continues the others.
 
 use crate::campaign::config::replay_command::ReplayCommand;
 use crate::campaign::config::spec::Spec;
@@ -17,7 +17,12 @@ pub struct Interrupted {
 }
 
 pub fn recall_shrunk(journal: Journal, spec: &Spec, results: &mut Results) -> Vec<Interrupted> {
-    let Journal { shrunk, causes, remarks, ended, .. } = journal;
+    let Journal { shrunk, causes, controls, remarks, ended, .. } = journal;
+    // New trials would test the present program, which may have been fixed since.
+    if ended {
+        causes.iter().for_each(|cause| results.examined(cause.clone()));
+        controls.into_iter().for_each(|control| results.controlled(control));
+    }
     let mut interrupted = Vec::new();
     for mut run in shrunk {
         let Some(folder) = run.folder.as_deref().filter(|folder| folders::inside(folder)) else {
