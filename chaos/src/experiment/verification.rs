@@ -192,8 +192,8 @@ impl Verification {
                 format!("{} had no verdict on it", count(self.inconclusive, "further schedule"))
             }
             None => {
-                "a campaign measures a failure after it has shrunk it. If that was interrupted, \
-                     undo your edit and use `chaos run --resume`"
+                "a campaign measures only the counterexample of each finding, so use the `verify` command of its summary. \
+                     If the campaign was interrupted, undo your edit and use `chaos run --resume`"
                     .to_owned()
             }
             Some(None) => {

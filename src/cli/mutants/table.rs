@@ -23,8 +23,9 @@ pub(super) struct Row {
 
 /// One line per mutant, and a summary.
 pub(super) fn table(rows: &[Row], most: u64) -> String {
+    let names = rows.iter().map(|row| row.mutant.len() + 2).fold(28, usize::max);
     let mut text = format!(
-        "{:<28}{:<22}{:>8}{:>14}{:>12}{:>8}{:>11}{:>11}\n",
+        "{:<names$}{:<22}{:>8}{:>14}{:>12}{:>8}{:>11}{:>11}\n",
         "mutant", "found by", "runs", "(range)", "operations", "faults", "finding", "shrinking"
     );
     let seconds = |time: Nanos| format!("{:.1} s", time.as_secs_f64());
@@ -33,7 +34,7 @@ pub(super) fn table(rows: &[Row], most: u64) -> String {
             row.shrunk.as_ref().map_or("–".into(), |s| of(s).to_string())
         };
         text += &format!(
-            "{:<28}{:<22}{:>8}{:>14}{:>12}{:>8}{:>11}{:>11}\n",
+            "{:<names$}{:<22}{:>8}{:>14}{:>12}{:>8}{:>11}{:>11}\n",
             row.mutant,
             row.check.as_deref().unwrap_or("not found"),
             shown(median(&row.runs), most),

@@ -305,7 +305,8 @@ fn reproduction(out: &mut String, end: &CampaignEnd, paint: Paint) {
         let _ = writeln!(out, "\n{}", paint.doubtful(&text::one_line(&text)));
     }
     let Some(NotReproduced { kind, why, retry }) = end.missed() else { return };
-    let text = format!("the saved failure did not reproduce: {}", readable(kind));
+    let id = end.start.verifies.as_ref().map(|finding| finding.id.to_string());
+    let text = format!("the saved failure did not reproduce: {}", id.unwrap_or(readable(kind)));
     let _ = writeln!(out, "\n{}", paint.doubtful(&text::one_line(&text)));
     for line in text::wrapped(&text::one_line(&why), WIDTH - 2) {
         let _ = writeln!(out, "  {line}");
