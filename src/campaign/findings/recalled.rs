@@ -18,9 +18,19 @@ pub struct Interrupted {
 
 pub fn recall_shrunk(journal: Journal, spec: &Spec, results: &mut Results) -> Vec<Interrupted> {
     let Journal { shrunk, causes, controls, remarks, ended, .. } = journal;
+    let is_unfinished = |workload: &str, run: u64, of: Step| {
+        remarks.iter().any(|remark| {
+            remark.workload == workload
+                && matches!(remark.diagnostic, Diagnostic::Unfinished { step, seed, .. } if (step, seed) == (of, run))
+        })
+    };
     // New trials would test the present program, which may have been fixed since.
     if ended {
-        causes.iter().for_each(|cause| results.examined(cause.clone()));
+        for cause in &causes {
+            if !is_unfinished(&cause.workload, cause.seed, Step::Needs) {
+                results.examined(cause.clone());
+            }
+        }
         controls.into_iter().for_each(|control| results.controlled(control));
     }
     let mut interrupted = Vec::new();
@@ -35,10 +45,7 @@ pub fn recall_shrunk(journal: Journal, spec: &Spec, results: &mut Results) -> Ve
         else {
             continue;
         };
-        let needs_shrinking = remarks.iter().any(|remark| {
-            remark.workload == run.workload
-                && matches!(remark.diagnostic, Diagnostic::Unfinished { step: Step::Shrinking, seed, .. } if seed == run.seed)
-        });
+        let needs_shrinking = is_unfinished(&run.workload, run.seed, Step::Shrinking);
         if ended || (!needs_shrinking && run.rate.is_some()) {
             run.replay = ReplayCommand::of_folder(&folder, &spec.options.world).to_string();
             results.examined(cause.clone());
