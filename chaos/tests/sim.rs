@@ -16,6 +16,15 @@ fn raft_survives_the_usual_faults() {
 }
 
 #[test]
+fn raft_with_long_timeouts_is_not_blamed_for_them() {
+    let slow = "target: { name: raft, options: { election_timeout: 2s } }";
+    sim(&Raft).yaml(slow).runs(20).assert_valid();
+    sim(&Raft)
+        .yaml(&format!("{slow}\nrecovery: 3s\nchecks: [recovery]"))
+        .assert_violates("recovery");
+}
+
+#[test]
 fn a_mutant_is_found() {
     sim(&Raft).yaml("nodes: 3").mutant("deposed-leader-read").assert_violates("linearizable");
 }

@@ -10,13 +10,16 @@ use chaos_node::behaviour::Api;
 use chaos_node::{Nanos, NodeId, Rng, Value};
 use chaos_plan::faults::NodeSpec;
 use chaos_plan::plan::script::ScriptStep;
-use chaos_plan::plan::{Baseline, PLAN_VERSION, Plan, PlannedFault, Property, RULES};
+use chaos_plan::plan::{Baseline, Overtime, PLAN_VERSION, Plan, PlannedFault, Property, RULES};
 
 /// How often an option that the workload does not set differs from its default, in millionths.
 const VARIED: u32 = 500_000;
 
 /// How many runs of a swarm have the tour that their workload allows, in millionths. It takes seconds.
 const TOURS: u32 = 250_000;
+
+/// A default deadline allows for this many timeouts, as 3 s do for Raft's usual 150 ms.
+const TIMEOUTS_PER_RECOVERY: u64 = 20;
 
 /// The plan of a seed.
 pub fn plan(workload: &Workload, seed: u64) -> Plan {
@@ -47,7 +50,7 @@ pub fn with_faults(workload: &Workload, seed: u64, faults: Vec<PlannedFault>) ->
         target: workload.target.clone(),
         nodes: workload.nodes,
         duration: workload.duration,
-        recovery: workload.recovery,
+        recovery: deadline(workload),
         settle: workload.settle,
         failover: workload.failover,
         lease: workload.lease,
@@ -92,15 +95,25 @@ pub fn with_faults(workload: &Workload, seed: u64, faults: Vec<PlannedFault>) ->
     commands::add(Plan { baseline: baseline::of(&plan, workload), ..plan }, workload)
 }
 
+/// The time for a recovery. Any time in the workload's options may be a timeout that the recovery must wait for.
+fn deadline(chosen: &Workload) -> Nanos {
+    if !chosen.has_default_deadline || !chosen.sampling.allows_for_long_timeouts() {
+        return chosen.recovery;
+    }
+    let stated = chosen.option_times().filter(|(name, _)| !chosen.is_varied(name));
+    let longest = stated.map(|(_, time)| time).max().unwrap_or_default();
+    chosen
+        .recovery
+        .max(longest.min(Overtime::LIMIT / TIMEOUTS_PER_RECOVERY) * TIMEOUTS_PER_RECOVERY)
+}
+
 /// The time that the sampled options add to a recovery.
 fn slowdown(chosen: &Workload) -> Option<Nanos> {
     if !chosen.sampling.allows_for_slow_options() {
         return None;
     }
-    let is_sampled = |name: &&str| {
-        chosen.target.options.0.contains_key(*name)
-            && chosen.variety.iter().any(|(varied, _)| varied == name)
-    };
+    let is_sampled =
+        |name: &&str| chosen.target.options.0.contains_key(*name) && chosen.is_varied(name);
     let slow = chosen.slow_variety.iter().filter(|(names, _)| names.iter().all(is_sampled));
     slow.map(|(_, time)| *time).max()
 }
@@ -305,6 +318,27 @@ mod tests {
             assert_eq!(saved_plan(&other, seed, &saved.fingerprint()), None);
             assert_eq!(saved_plan(&same, seed, &saved.fingerprint()), Some(saved));
         }
+    }
+
+    #[test]
+    fn the_default_deadline_grows_with_the_times_in_the_options() {
+        let slow = |timeout: &str, keys: &str| {
+            let options = format!("{{ election_timeout: {timeout} }}");
+            workload(&format!("target: {{ name: raft, options: {options} }}\nswarm: false\n{keys}"))
+        };
+        let seconds = |timeout, keys| plan(&slow(timeout, keys), 1).recovery.as_millis() / 1000;
+        assert_eq!(["60ms", "150ms", "1s", "59m"].map(|it| seconds(it, "")), [3, 3, 20, 360]);
+        assert_eq!(seconds("1s", "recovery: 2s"), 2);
+        assert_eq!(seconds("1s", "expect: recovery"), 3);
+        let failover = |keys| plan(&slow("3s", keys), 1).failover();
+        assert_eq!(
+            ["", "failover: 1s"].map(failover),
+            [20, 1].map(|it| Some(Nanos::from_secs(it)))
+        );
+
+        let saved = plan(&Workload { sampling: Sampling::V6, ..slow("1s", "") }, 1);
+        assert_eq!(saved.recovery, Nanos::from_secs(3));
+        assert_eq!(saved_plan(&slow("1s", ""), 1, &saved.fingerprint()), Some(saved));
     }
 
     #[test]

@@ -93,7 +93,7 @@ pub(super) struct File {
     pub(super) read: Option<Spanned<String>>,
     /// How soon after the last fault the cluster must serve again. Without this key, unmodified programs
     /// have no deadline: chaos waits for up to 6 minutes, and reports the time. Rust protocols, and the defaults that
-    /// derive from this key, use 3s, or 30s with containers.
+    /// derive from this key, use 3s, or 30s with containers. Long times in a protocol's `options` extend that.
     pub(super) recovery: Option<Time>,
     /// Whether nodes die one after the other at the end of a run, until only a majority is left. The
     /// cluster must serve again within `recovery` after each death. So a node that no longer takes

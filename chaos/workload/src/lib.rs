@@ -49,7 +49,7 @@ pub use variants::Variant;
 
 use chaos_check::finding::Id;
 use chaos_network::LinkParams;
-use chaos_node::{Nanos, NodeId, Operation, Profile};
+use chaos_node::{Nanos, NodeId, Operation, Profile, Value};
 use chaos_plan::diagnostic::Diagnostic;
 use chaos_plan::faults::Source;
 use chaos_plan::plan::{
@@ -127,6 +127,8 @@ pub struct Workload {
     pub read: &'static Operation,
     /// How soon after the last fault the cluster must serve again.
     pub recovery: Nanos,
+    /// Whether that is the default deadline of a protocol, which long times in its options extend.
+    pub has_default_deadline: bool,
     /// The longest start that a health check allows, unless the file states `recovery`. The caller finds it, because
     /// images have health checks, too.
     pub startup: Option<Nanos>,
@@ -216,6 +218,19 @@ impl Workload {
         let name = chaos_plan::faults::pause::KIND.name;
         self.sources().any(|source| source.kind == name)
             && self.target.server.as_ref().is_none_or(|server| server.exposes(NodeId(1), name))
+    }
+
+    /// The options of the target whose values are times.
+    fn option_times(&self) -> impl Iterator<Item = (&str, Nanos)> {
+        self.target.options.0.iter().filter_map(|(name, value)| match value {
+            Value::Text(text) => Some((name.as_str(), text.parse().ok()?)),
+            _ => None,
+        })
+    }
+
+    /// Whether seeds sample this option, because the workload does not set it.
+    fn is_varied(&self, option: &str) -> bool {
+        self.variety.iter().any(|(name, _)| *name == option)
     }
 
     /// The faults of all its runs.

@@ -7,7 +7,7 @@
 use super::Workload;
 use super::loader::MOST_OPERATIONS;
 use super::strikes::{Sampled, end};
-use chaos_node::{Nanos, Rng, Value};
+use chaos_node::{Nanos, Rng};
 use chaos_plan::faults::ladder;
 
 /// The share of runs with a long fault, in millionths.
@@ -96,11 +96,7 @@ fn candidates(workload: &Workload, faults: &[Sampled<'_>]) -> Vec<usize> {
 
 /// The longest timeout that the system may have, unless default faults outlast it.
 pub fn longest_timeout(workload: &Workload) -> Option<Nanos> {
-    let time = |value: &Value| match value {
-        Value::Text(text) => text.parse().ok(),
-        _ => None,
-    };
-    let stated = workload.target.options.0.values().filter_map(time);
+    let stated = workload.option_times().map(|(_, time)| time);
     let longest = stated.chain(workload.assumed_timeout).max()?;
     (longest > SHORT).then(|| longest.min(LONGEST_TIMEOUT))
 }

@@ -10,6 +10,8 @@ use chaos_plan::plan::{Overtime, TargetPlan};
 pub(super) struct RecoveryTimes {
     /// A slower recovery is late. That is a violation only if the overtime has a deadline, or there is none.
     pub usual: Nanos,
+    /// Whether `usual` is a deadline that the user has neither stated nor expects to be missed.
+    pub is_default_deadline: bool,
     pub overtime: Option<Overtime>,
     /// The longest timeout that the system may have, which long faults outlast.
     pub assumed_timeout: Option<Nanos>,
@@ -32,6 +34,7 @@ impl RecoveryTimes {
         let may_be_slow = target.server.is_some() || (is_external && !has_deadline);
         RecoveryTimes {
             usual,
+            is_default_deadline: !has_deadline && !may_be_slow && !expects_lateness,
             overtime: (may_be_slow && !target.is_test() && !expects_lateness)
                 .then_some(Overtime { limit: Overtime::LIMIT, has_deadline }),
             assumed_timeout: match defaults.timeout {

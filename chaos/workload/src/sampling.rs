@@ -17,12 +17,14 @@ pub enum Sampling {
     V4,
     V5,
     V6,
+    V7,
 }
 
 impl Sampling {
-    pub const CURRENT: Sampling = Sampling::V6;
-    /// Those whose seeds may have other plans. V6 has changed only the search.
-    const OLDER: [Sampling; 4] = [Sampling::V4, Sampling::V3, Sampling::V2, Sampling::V1];
+    pub const CURRENT: Sampling = Sampling::V7;
+    /// Those whose seeds may have other plans. Those of V5 have the fingerprints of V6.
+    const OLDER: [Sampling; 5] =
+        [Sampling::V6, Sampling::V4, Sampling::V3, Sampling::V2, Sampling::V1];
 
     /// For stored data that names none.
     pub fn first() -> Sampling {
@@ -71,6 +73,11 @@ impl Sampling {
     /// Whether sampled options that slow a recovery down extend its deadline.
     pub(super) fn allows_for_slow_options(self) -> bool {
         self >= Sampling::V5
+    }
+
+    /// Whether long times in the workload's own options extend the default deadline.
+    pub(super) fn allows_for_long_timeouts(self) -> bool {
+        self >= Sampling::V7
     }
 
     /// Whether the defaults have the checks of locks and transfers, keys that stay undecided, and a protocol's own `settle`.
