@@ -7,7 +7,7 @@ use super::lab::{Lab, Purpose};
 use super::needs::with_fewer_faults;
 use super::vary::on_behalf_of;
 use crate::diagnostic::Diagnostic;
-use crate::finding::needs::{Needs, strongest};
+use crate::finding::needs::{Needs, without};
 use crate::finding::{Case, Failure, Id};
 use crate::plan::Plan;
 
@@ -27,8 +27,7 @@ pub(super) async fn accept(lab: &Lab, case: &mut Case) -> Vec<Diagnostic> {
         }
         let is_exact_match = accepted.contains(&failure.id);
         if candidates.iter().all(|id| !id.needs.is_empty()) {
-            let removed = candidates.iter().flat_map(|id| strongest(&id.needs)).collect();
-            let plan = restricted(case, &failure, &(&case.injected(&failure) - &removed));
+            let plan = restricted(case, &failure, &without(&case.injected(&failure), &candidates));
             let known = controls.iter().position(|(known, _)| *known == plan);
             if known.is_none() {
                 controls.push((plan.clone(), lab.execute(Purpose::FewerFaults, plan).await));

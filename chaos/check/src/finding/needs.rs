@@ -95,18 +95,20 @@ pub fn strongest(needs: &Needs) -> Needs {
     needs - &needs.iter().filter_map(Need::implied).collect()
 }
 
+/// The suspects that remain without the faults that these findings need. A power cut goes with its restart.
+pub fn without(suspects: &Needs, findings: &[&Id]) -> Needs {
+    let removed: Needs = findings.iter().flat_map(|finding| strongest(&finding.needs)).collect();
+    suspects.iter().filter(|need| need.with_implied().is_disjoint(&removed)).cloned().collect()
+}
+
 /// The suspects of a failure that remain without the faults of the findings that cover it. None if no other fault remains.
 pub fn unexplained(failure: &Id, findings: &BTreeSet<Id>) -> Option<Needs> {
-    let mut others = failure.needs.clone();
-    let mut explained = Needs::new();
-    for finding in findings.iter().filter(|finding| finding.covers(failure)) {
-        if finding.needs.is_empty() {
-            return None;
-        }
-        let removed = strongest(&finding.needs);
-        others.retain(|need| need.with_implied().is_disjoint(&removed));
-        explained.extend(finding.needs.iter().cloned());
+    let covering: Vec<&Id> = findings.iter().filter(|finding| finding.covers(failure)).collect();
+    if covering.iter().any(|finding| finding.needs.is_empty()) {
+        return None;
     }
+    let others = without(&failure.needs, &covering);
+    let explained: Needs = covering.iter().flat_map(|finding| &finding.needs).cloned().collect();
     (!explained.is_empty() && !others.is_subset(&explained)).then_some(others)
 }
 
