@@ -114,7 +114,7 @@ impl Campaign {
                 }
                 results.recalled(run);
             }
-            resumed = findings::recall_shrunk(journal, &self.spec, &mut results);
+            resumed = findings::recall(journal, &self.spec, &mut results);
         }
         match agent {
             None => {

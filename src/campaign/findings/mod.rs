@@ -8,4 +8,4 @@ mod shrinking;
 mod subject;
 
 pub(super) use examiner::Examiner;
-pub(super) use recalled::{Interrupted, recall_shrunk};
+pub(super) use recalled::{Interrupted, recall};

@@ -16,7 +16,8 @@ pub struct Interrupted {
     pub is_minimal: bool,
 }
 
-pub fn recall_shrunk(journal: Journal, spec: &Spec, results: &mut Results) -> Vec<Interrupted> {
+/// Adds the finished causes, controls and counterexamples to the results, and returns the others.
+pub fn recall(journal: Journal, spec: &Spec, results: &mut Results) -> Vec<Interrupted> {
     let Journal { shrunk, causes, controls, remarks, ended, .. } = journal;
     let is_unfinished = |workload: &str, run: u64, of: Step| {
         remarks.iter().any(|remark| {
@@ -24,16 +25,7 @@ pub fn recall_shrunk(journal: Journal, spec: &Spec, results: &mut Results) -> Ve
                 && matches!(remark.diagnostic, Diagnostic::Unfinished { step, seed, .. } if (step, seed) == (of, run))
         })
     };
-    // New trials would test the present program, which may have been fixed since.
-    if ended {
-        for cause in &causes {
-            if !is_unfinished(&cause.workload, cause.seed, Step::Needs) {
-                results.examined(cause.clone());
-            }
-        }
-        controls.into_iter().for_each(|control| results.controlled(control));
-    }
-    let mut interrupted = Vec::new();
+    let (mut finished, mut interrupted) = (Vec::new(), Vec::new());
     for mut run in shrunk {
         let Some(folder) = run.folder.as_deref().filter(|folder| folders::inside(folder)) else {
             continue;
@@ -48,12 +40,22 @@ pub fn recall_shrunk(journal: Journal, spec: &Spec, results: &mut Results) -> Ve
         let needs_shrinking = is_unfinished(&run.workload, run.seed, Step::Shrinking);
         if ended || (!needs_shrinking && run.rate.is_some()) {
             run.replay = ReplayCommand::of_folder(&folder, &spec.options.world).to_string();
-            results.examined(cause.clone());
+            finished.push(cause.key());
             results.shrunk(run, None);
         } else {
             let is_minimal = !run.unfinished;
             interrupted.push(Interrupted { cause: cause.clone(), needs_shrinking, is_minimal });
         }
+    }
+    // After the end, new trials would test the present program, which may have been fixed since.
+    for cause in &causes {
+        let is_final = ended && !is_unfinished(&cause.workload, cause.seed, Step::Needs);
+        if is_final || finished.contains(&cause.key()) {
+            results.examined(cause.clone());
+        }
+    }
+    if ended {
+        controls.into_iter().for_each(|control| results.controlled(control));
     }
     for Remark { workload, diagnostic } in remarks {
         let still_holds = match &diagnostic {
