@@ -1,6 +1,6 @@
 //! These campaigns execute nothing: a function makes up the result of each plan.
 
-use super::{Progress, RunResult, SWEEP, Scope, Search, Slot, sweep_length};
+use super::{Progress, RunResult, SWEEP, Scope, Search, Slot, added_kinds, sweep_length};
 use crate::check::{Status, check};
 use crate::diagnostic::Diagnostic;
 use crate::experiment::{Probe, Spent};
@@ -392,6 +392,24 @@ fn generators_stay_within_the_faults_of_the_workload() {
                 .iter()
                 .all(|step| step.act.fault_kind().is_none() || step.act.selection().is_none())
         );
+    }
+}
+
+#[test]
+fn the_kinds_of_fault_that_are_announced_are_those_that_are_injected() {
+    for (keys, world) in
+        [("", Exact), ("", Processes), ("nodes: 1", Exact), ("faults: [kill: {}]", Exact)]
+    {
+        let mut injected = BTreeSet::new();
+        for Run { plan, .. } in Campaign::new(keys, world, Scope::WHOLE).run(300).0 {
+            injected.extend(plan.all_faults().map(|fault| fault.kind().to_owned()));
+            injected.extend(
+                plan.script.iter().filter_map(|step| step.act.fault_kind().map(str::to_owned)),
+            );
+        }
+        let mut announced = workload(keys).fault_names();
+        announced.extend(added_kinds(&workload(keys), world).into_iter().map(str::to_owned));
+        assert_eq!(announced, injected, "{keys} {world:?}");
     }
 }
 

@@ -92,7 +92,7 @@ pub(super) fn build(builder: &mut Builder<'_>, episodes: u64) {
     builder.end(OLD);
 
     let mut chances = Ingredients::sample(&mut builder.rng);
-    if !builder.workload.has_default_faults {
+    if !delays_messages(builder.workload) {
         chances.late = 0;
     }
     for episode in 1..=episodes {
@@ -103,9 +103,14 @@ pub(super) fn build(builder: &mut Builder<'_>, episodes: u64) {
     }
 }
 
+/// A workload that lists its faults gets no others.
+fn delays_messages(workload: &Workload) -> bool {
+    workload.has_default_faults
+}
+
 /// A correct leader may stay while its messages are late, and then serves nobody in time.
 pub(super) fn slows_leaders(workload: &Workload) -> bool {
-    workload.has_default_faults && !workload.checks.contains(&Property::AVAILABILITY)
+    delays_messages(workload) && !workload.checks.contains(&Property::AVAILABILITY)
 }
 
 struct Episode<'a, 'b> {
