@@ -87,7 +87,23 @@ fn worst(values: &[Option<u64>]) -> Option<u64> {
 
 #[cfg(test)]
 mod tests {
-    use super::{median, worst};
+    use super::{Nanos, Row, median, table, worst};
+
+    #[test]
+    fn a_long_name_widens_the_first_column() {
+        let row = |mutant| Row {
+            mutant,
+            check: Some("linearizable".to_owned()),
+            runs: vec![Some(1)],
+            shrunk: None,
+            replay: None,
+            finding: Nanos::ZERO,
+            shrinking: Nanos::ZERO,
+        };
+        let text = table(&[row("short"), row("multi-paxos-own-promise-volatile")], 10);
+        let columns: Vec<_> = text.lines().filter_map(|line| line.find("  linearizable")).collect();
+        assert_eq!(columns, [32, 32], "{text}");
+    }
 
     #[test]
     fn a_missing_value_is_larger_than_all_others() {

@@ -644,6 +644,22 @@ mod tests {
     }
 
     #[test]
+    fn only_a_campaign_with_a_number_of_runs_is_advised_to_use_auto() {
+        let mut end = sample::campaign();
+        let diagnostic =
+            super::Diagnostic::SituationsLeft { tried: 3, total: 9, runs: 4, examples: Vec::new() };
+        let workload = end.start.workloads[0].name.clone();
+        end.remarks.insert(crate::record::Remark { workload, diagnostic });
+        for (runs, rest) in
+            [(Some(8), "`-n auto` tries the rest in"), (None, "the rest would have taken")]
+        {
+            end.start.runs = runs;
+            let text = summary(&end, super::Detail::Screen, Paint::new(false));
+            assert!(text.contains(&format!("3 of 9 situations; {rest} about 4 runs\n")), "{text}");
+        }
+    }
+
+    #[test]
     fn the_worst_come_first_and_the_others_stay_in_order() {
         let rows = table(&parts(), 100, Paint::new(false));
         let names: Vec<_> = rows.iter().map(|row| row.split_whitespace().next().unwrap()).collect();
