@@ -82,3 +82,17 @@ fn in_real_time_an_exact_run_settles_that_waiting_is_in_vain() {
     assert_eq!(ended.json()["runs"]["valid"], 0, "{ended}");
     assert!(codes(&ended).contains(&"note wait-shortened".to_owned()), "{ended}");
 }
+
+#[test]
+fn a_protocol_with_long_intervals_gets_more_time_to_agree_unless_settle_is_stated() {
+    let run = |target: &str, keys: &str| {
+        let home = Home::with(&format!(
+            "target: {{ name: {target}, options: {{ interval: 4s }} }}\n{keys}"
+        ));
+        home.uncached("run w.yaml --sim -n 30 --seed 1 --no-shrink --fail-fast", &[])
+    };
+    for target in ["gossip", "multicast"] {
+        run(target, "").code(0);
+        run(target, "settle: 3s").code(1);
+    }
+}

@@ -19,7 +19,7 @@ const VARIED: u32 = 500_000;
 const TOURS: u32 = 250_000;
 
 /// A default deadline allows for this many timeouts, as 3 s do for Raft's usual 150 ms.
-const TIMEOUTS_PER_RECOVERY: u64 = 20;
+const TIMEOUTS_PER_DEADLINE: u64 = 20;
 
 /// The plan of a seed.
 pub fn plan(workload: &Workload, seed: u64) -> Plan {
@@ -50,8 +50,8 @@ pub fn with_faults(workload: &Workload, seed: u64, faults: Vec<PlannedFault>) ->
         target: workload.target.clone(),
         nodes: workload.nodes,
         duration: workload.duration,
-        recovery: deadline(workload),
-        settle: workload.settle,
+        recovery: deadline(workload, workload.recovery, workload.default_deadlines.recovery),
+        settle: deadline(workload, workload.settle, workload.default_deadlines.settle),
         failover: workload.failover,
         lease: workload.lease,
         allowed_loss: workload.allowed_loss,
@@ -95,16 +95,15 @@ pub fn with_faults(workload: &Workload, seed: u64, faults: Vec<PlannedFault>) ->
     commands::add(Plan { baseline: baseline::of(&plan, workload), ..plan }, workload)
 }
 
-/// The time for a recovery. Any time in the workload's options may be a timeout that the recovery must wait for.
-fn deadline(chosen: &Workload) -> Nanos {
-    if !chosen.has_default_deadline || !chosen.sampling.allows_for_long_timeouts() {
-        return chosen.recovery;
+/// Extends a default, because any time in the workload's options may be a timeout that the cluster must wait for. Zero means that
+/// there is nothing to wait for.
+fn deadline(chosen: &Workload, usual: Nanos, is_default: bool) -> Nanos {
+    if !is_default || usual == Nanos::ZERO || !chosen.sampling.allows_for_long_timeouts() {
+        return usual;
     }
     let stated = chosen.option_times().filter(|(name, _)| !chosen.is_varied(name));
     let longest = stated.map(|(_, time)| time).max().unwrap_or_default();
-    chosen
-        .recovery
-        .max(longest.min(Overtime::LIMIT / TIMEOUTS_PER_RECOVERY) * TIMEOUTS_PER_RECOVERY)
+    usual.max(longest.min(Overtime::LIMIT / TIMEOUTS_PER_DEADLINE) * TIMEOUTS_PER_DEADLINE)
 }
 
 /// The time that the sampled options add to a recovery.
@@ -335,6 +334,8 @@ mod tests {
             ["", "failover: 1s"].map(failover),
             [20, 1].map(|it| Some(Nanos::from_secs(it)))
         );
+
+        assert_eq!(plan(&slow("1s", ""), 1).settle, Nanos::ZERO);
 
         let saved = plan(&Workload { sampling: Sampling::V6, ..slow("1s", "") }, 1);
         assert_eq!(saved.recovery, Nanos::from_secs(3));

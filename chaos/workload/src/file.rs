@@ -106,9 +106,9 @@ pub(super) struct File {
     /// has it, or each if `swarm` is false. False by default.
     pub(super) tour: Option<Spanned<bool>>,
     /// How long after the last fault elections may continue, and nodes may differ. The final reads begin
-    /// then. 0s by default, 2s if each node responds with its local state, or what a Rust protocol states.
-    /// With a weaker `consistency` it is a sixth of `recovery`, and at least 2s. For unmodified programs the default is no
-    /// deadline: chaos repeats the final reads for as long as it waits for a recovery.
+    /// then. 0s by default, 2s if each node responds with its local state, or what a Rust protocol states, which long times in
+    /// its `options` extend. With a weaker `consistency` it is a sixth of `recovery`, and at least 2s. For unmodified programs
+    /// the default is no deadline: chaos repeats the final reads for as long as it waits for a recovery.
     pub(super) settle: Option<Time>,
     /// How soon a majority of nodes that is healthy and connected must have a leader while other faults
     /// last, for the properties `availability` and `leadership`: a third of `recovery` by default. Without both keys, a

@@ -127,8 +127,7 @@ pub struct Workload {
     pub read: &'static Operation,
     /// How soon after the last fault the cluster must serve again.
     pub recovery: Nanos,
-    /// Whether that is the default deadline of a protocol, which long times in its options extend.
-    pub has_default_deadline: bool,
+    pub default_deadlines: recovery::DefaultDeadlines,
     /// The longest start that a health check allows, unless the file states `recovery`. The caller finds it, because
     /// images have health checks, too.
     pub startup: Option<Nanos>,

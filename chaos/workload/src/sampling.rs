@@ -75,7 +75,7 @@ impl Sampling {
         self >= Sampling::V5
     }
 
-    /// Whether long times in the workload's own options extend the default deadline.
+    /// Whether long times in the workload's own options extend the default deadlines.
     pub(super) fn allows_for_long_timeouts(self) -> bool {
         self >= Sampling::V7
     }

@@ -5,8 +5,8 @@ use crate::message::{Data, Message, MessageId};
 use crate::mutant::Mutant;
 use crate::settings::{Order, Settings};
 use chaos_node::{
-    Context, Digest, Node, NodeConfig, NodeId, Observation, Reply, Request, Role, Ticket, Timer,
-    Value, decode, encode,
+    Context, Digest, Nanos, Node, NodeConfig, NodeId, Observation, Reply, Request, Role, Ticket,
+    Timer, Value, decode, encode,
 };
 use chaos_replicated::Journal;
 use serde::{Deserialize, Serialize};
@@ -14,8 +14,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// Tells the others what this node has received.
 pub(crate) const STATUS: Timer = Timer(0);
-/// The most messages that are sent again at once.
+/// The most messages that are sent again at once, unless the interval is long.
 const AT_ONCE: usize = 10;
+/// A long interval allows one message for each such time, so that a backlog shrinks as fast as with the default.
+const RESEND_EVERY: Nanos = Nanos::from_millis(5);
 /// How many values `read` returns.
 const READ: usize = 10;
 
@@ -166,12 +168,14 @@ impl MulticastNode {
         received: &VectorClock,
         delivered: u64,
     ) {
+        let allowed = self.settings.interval.0 / RESEND_EVERY.0;
+        let at_once = usize::try_from(allowed).unwrap_or(usize::MAX).max(AT_ONCE);
         let known = usize::try_from(received.of(self.id)).unwrap_or(usize::MAX);
-        for data in self.sent.iter().skip(known).take(AT_ONCE) {
+        for data in self.sent.iter().skip(known).take(at_once) {
             ctx.send(from, &Message::Data(data.clone()));
         }
         let known = usize::try_from(delivered).unwrap_or(usize::MAX);
-        let missing = (0..).zip(&self.delivered).skip(known).take(AT_ONCE);
+        let missing = (0..).zip(&self.delivered).skip(known).take(at_once);
         for (place, (id, _)) in missing.filter(|_| self.is_sequencer()) {
             ctx.send(from, &Message::Mark { place, id: *id });
         }
