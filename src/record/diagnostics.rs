@@ -202,8 +202,11 @@ fn of_totals(workload: &WorkloadStart, part: &Part, runs: &Runs) -> Vec<Diagnost
     }
     let has_occurred =
         |id: &Id| part.suspicions.keys().any(|it| id.covers(&it.id) || it.id.may_be(id));
-    let unseen = workload.accepted.keys().filter(|id| !has_occurred(id));
-    all.extend(unseen.map(|id| Diagnostic::AcceptedNotSeen { id: id.to_string() }));
+    // A new failure can hide an accepted one, or take the place of its run.
+    if part.tally.status() != Status::Invalid {
+        let unseen = workload.accepted.keys().filter(|id| !has_occurred(id));
+        all.extend(unseen.map(|id| Diagnostic::AcceptedNotSeen { id: id.to_string() }));
+    }
     all.extend(part.accepted.iter().filter_map(|(id, covered)| of_acceptance(id, covered)));
     if part.tally.valid + part.tally.accepted == 0 || part.tally.status() == Status::Invalid {
         return all;

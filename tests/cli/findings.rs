@@ -78,6 +78,27 @@ fn an_accepted_finding_hides_no_other_cause_of_its_symptom() {
     assert_eq!(ids(&ended, "accepted"), [STORE], "{ended}");
 }
 
+#[test(slow, needs(Kernel, Program("redis-server")))]
+fn a_second_cause_that_shows_later_in_the_run_is_a_second_finding() {
+    let home = Home::with(
+        "target: { run: redis-server --port $CHAOS_PORT --dir $CHAOS_DATA --protected-mode no, client: redis }
+nodes: 1
+swarm: false
+duration: 4s
+operations: { get: 1, put: 1 }
+faults:
+  - kill: { every: 1s }
+  - command: { run: redis-cli -h $CHAOS_IP -p $CHAOS_PORT flushall, every: 1s }",
+    );
+    let ended = run(&home, "--exact -n 3 --seed 1").code(1);
+    let found = ids(&ended, "new");
+    assert_eq!(
+        found,
+        ["linearizable/lost-write@command", "linearizable/lost-write@restart"],
+        "{ended}"
+    );
+}
+
 const RAFT: &str = "target: { name: raft, mutant: answer-before-commit }\nnodes: 3\nrate: 20/s\nfaults: [partition: {}]\n";
 
 #[test]
@@ -85,6 +106,9 @@ fn all_reports_agree_on_what_is_accepted() {
     let (home, flags) = (Home::with(RAFT), "--sim --seed 3 -n 1 --junit all.xml");
     let found = ids(&run(&home, flags).code(1), "new");
     assert_eq!(found, ["linearizable/lost-write@network"]);
+    home.write("w.yaml", &format!("{RAFT}accept:\n  recovery/did-not-serve: old"));
+    let failed = run(&home, &format!("{flags} --out failed")).code(1);
+    assert!(!failed.out.contains("did not occur"), "a new failure may hide it: {failed}");
     home.write(
         "w.yaml",
         &format!("{RAFT}accept:\n  {}: <b>known</b>\n  recovery/did-not-serve: old", found[0]),

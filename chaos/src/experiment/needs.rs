@@ -2,7 +2,7 @@
 
 use super::lab::{Lab, Purpose, Series};
 use super::vary::{self, Fork};
-use crate::check::PropertyExt;
+use crate::check::{PropertyExt, Violation, overtime_to_show};
 use crate::finding::needs::{Need, Needs, strongest};
 use crate::finding::{Case, Failure, Signature};
 use crate::plan::Plan;
@@ -81,12 +81,15 @@ pub async fn narrow(lab: Lab, run: Case, signature: Signature) -> Narrowed {
     }
 }
 
-/// The symptom of a run with only these of its suspects, in the run's own schedule.
+/// The symptom of a run with only these of its suspects, in the run's own schedule. Another cause may show at any time, so
+/// the trial is as long as the run.
 pub async fn with_only(lab: Lab, run: Case, signature: Signature, kept: Needs) -> Option<Case> {
     lab.learn(&run);
     let mut plans = vec![run.restricted(run.find(&signature)?, &kept)];
-    if lab.context.world == WorldKind::Exact {
-        shorten(&mut plans, &run, &signature);
+    if lab.context.world == WorldKind::Exact
+        && let Some(violation) = signature.violation(&run.plan, &run.execution, &run.outcomes)
+    {
+        limit_overtime(&mut plans[0], &run, &violation);
     }
     let is_new = |found: &Failure| {
         found.id.needs.is_subset(&kept) && !found.id.is_covered_by(&lab.context.accepted)
@@ -146,28 +149,27 @@ async fn with_all_checks(
     lab.execute(Purpose::FewerFaults, plan).await.filter(|whole| id(whole) == id(&case))
 }
 
-/// Ends trials soon after the time of the violation. Only one of a time limit needs the whole overtime.
-fn shorten(
-    plans: &mut [Plan],
-    Case { plan: whole, execution, outcomes, .. }: &Case,
-    signature: &Signature,
-) {
-    let Some(violation) = signature.violation(whole, execution, outcomes) else { return };
-    let Some((seen, ready)) = violation.time.zip(execution.phases.ready) else { return };
+/// Ends trials soon after the time of the violation.
+fn shorten(plans: &mut [Plan], case: &Case, signature: &Signature) {
+    let Some(violation) = signature.violation(&case.plan, &case.execution, &case.outcomes) else {
+        return;
+    };
+    let Some((seen, ready)) = violation.time.zip(case.execution.phases.ready) else { return };
     let end = seen.saturating_sub(ready) + SLACK;
     for plan in plans {
         if end < plan.duration {
             *plan = super::vary::until(plan, end);
         }
-        if !violation.property.is_timed() && plan.baseline.overtime.is_some() {
-            plan.limit_overtime(crate::check::overtime_to_show(
-                whole,
-                Some(violation.property),
-                Some(seen),
-                execution,
-            ));
-            plan.checks.retain(|property| !property.is_timed());
-        }
+        limit_overtime(plan, case, &violation);
+    }
+}
+
+/// Only the violation of a time limit needs the whole overtime.
+fn limit_overtime(plan: &mut Plan, case: &Case, violation: &Violation) {
+    let (property, seen) = (violation.property, violation.time);
+    if seen.is_some() && !property.is_timed() && plan.baseline.overtime.is_some() {
+        plan.limit_overtime(overtime_to_show(&case.plan, Some(property), seen, &case.execution));
+        plan.checks.retain(|property| !property.is_timed());
     }
 }
 
