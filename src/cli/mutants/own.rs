@@ -50,6 +50,7 @@ const ALL: &[Own] = &[
             REPLICAS,
             "gfs-lease-machines",
             "gfs-lease-crowd",
+            "gfs-lease-late",
         ],
         seldom: &[],
         simulated: &[],
