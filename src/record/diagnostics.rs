@@ -174,6 +174,17 @@ fn unexplained(part: &Part) -> Option<Diagnostic> {
     Some(Diagnostic::UnexplainedResponses { operations, commonest: commonest.clone() })
 }
 
+/// A new failure can hide an accepted one, or take the place of its run.
+fn accepted_not_seen(workload: &WorkloadStart, part: &Part) -> Vec<Diagnostic> {
+    if part.tally.status() == Status::Invalid {
+        return Vec::new();
+    }
+    let has_occurred =
+        |id: &Id| part.suspicions.keys().any(|it| id.covers(&it.id) || it.id.may_be(id));
+    let unseen = workload.accepted.keys().filter(|id| !has_occurred(id));
+    unseen.map(|id| Diagnostic::AcceptedNotSeen { id: id.to_string() }).collect()
+}
+
 fn of_totals(workload: &WorkloadStart, part: &Part, runs: &Runs) -> Vec<Diagnostic> {
     if part.tally.runs() == 0 {
         return vec![Diagnostic::NoRun];
@@ -200,13 +211,7 @@ fn of_totals(workload: &WorkloadStart, part: &Part, runs: &Runs) -> Vec<Diagnost
     {
         all.push(Diagnostic::NoClients);
     }
-    let has_occurred =
-        |id: &Id| part.suspicions.keys().any(|it| id.covers(&it.id) || it.id.may_be(id));
-    // A new failure can hide an accepted one, or take the place of its run.
-    if part.tally.status() != Status::Invalid {
-        let unseen = workload.accepted.keys().filter(|id| !has_occurred(id));
-        all.extend(unseen.map(|id| Diagnostic::AcceptedNotSeen { id: id.to_string() }));
-    }
+    all.extend(accepted_not_seen(workload, part));
     all.extend(part.accepted.iter().filter_map(|(id, covered)| of_acceptance(id, covered)));
     if part.tally.valid + part.tally.accepted == 0 || part.tally.status() == Status::Invalid {
         return all;
