@@ -2,6 +2,7 @@
 
 mod cache;
 mod compile;
+mod variables;
 
 pub(super) use compile::capture;
 
@@ -12,59 +13,19 @@ use crate::cli::args::TestArgs;
 use crate::cli::exit::{Blame, ExitCode, Failure};
 use crate::cli::say::complain;
 use crate::platform::exact::kernel;
-use crate::secrets::is_secret;
 use anyhow::{Context, anyhow};
 use chaos::plan::Plan;
 use chaos::plan::template::TestCommand;
 use chaos::targets::Targets;
-use chaos_backend_formats::test_output::{IS_VERBOSE, REPORTERS};
+use chaos_backend_formats::test_output::IS_VERBOSE;
 use chaos_node::Nanos;
 use serde_json::json;
-use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
 use std::num::NonZeroU64;
 use std::path::Path;
-use std::{env, fs};
+use variables::{INHERITED, Variables};
 
 const RUNS: u64 = 10;
-
-/// The variables that toolchains read, and that hold no secrets. Others would make a run depend on the shell.
-const INHERITED: &[&str] = &[
-    "HOME",
-    "USER",
-    "LANG",
-    "TZ",
-    "LD_LIBRARY_PATH",
-    "JAVA_HOME",
-    "VIRTUAL_ENV",
-    "CONDA_PREFIX",
-    "CARGO_HOME",
-    "CARGO_TARGET_DIR",
-    "RUSTUP_HOME",
-    "GOROOT",
-    "GOPATH",
-    "GOCACHE",
-    "GOFLAGS",
-    "GODEBUG",
-    "GORACE",
-    "GOMAXPROCS",
-    "NODE_ENV",
-    "NODE_OPTIONS",
-    "NODE_PATH",
-    "PYTEST_ADDOPTS",
-    "PYTEST_PLUGINS",
-    "PYTHONDONTWRITEBYTECODE",
-    "PYTHONHASHSEED",
-    "PYTHONHOME",
-    "PYTHONPATH",
-    "PYTHONUNBUFFERED",
-    "PYTHONWARNINGS",
-    "RUST_BACKTRACE",
-    "RUST_LOG",
-    "RUST_MIN_STACK",
-    "RUST_TEST_THREADS",
-];
-/// Projects name their own variables so, too. Those may be secrets, so only their names are saved.
-const PASSED_PREFIXES: [&str; 3] = ["PYTHON", "PYTEST_", "RUST_"];
 
 pub(super) fn test(args: TestArgs, targets: &Targets) -> Result<ExitCode, Failure> {
     let workload = workload(&args)?;
@@ -120,22 +81,7 @@ pub(super) fn rebuild(plan: &mut Plan) -> Result<(), Failure> {
 }
 
 fn workload(args: &TestArgs) -> Result<serde_json::Value, Failure> {
-    let (mut variables, mut passed) = inherited();
-    for text in &args.env {
-        match text.split_once('=') {
-            Some(("", _)) => {
-                return Err(anyhow!("--env: expected NAME=VALUE or NAME, found `{text}`")).usage();
-            }
-            Some((name, value)) => {
-                passed.remove(name);
-                variables.insert(name.to_owned(), value.to_owned());
-            }
-            None if env::var(text).is_ok() => _ = passed.insert(text.clone()),
-            None => return Err(anyhow!("--env: the variable `{text}` is not set")).usage(),
-        }
-    }
-    variables.entry(REPORTERS.to_owned()).or_insert_with(|| "1".to_owned());
-    variables.retain(|name, _| !passed.contains(name));
+    let Variables { saved: mut variables, passed } = Variables::new(&args.env)?;
     if args.timeout == Some(Nanos::ZERO) {
         return Err(anyhow!("--timeout: expected a time above 0s")).usage();
     }
@@ -160,19 +106,4 @@ fn workload(args: &TestArgs) -> Result<serde_json::Value, Failure> {
         "target": target,
         "timeouts": timeouts,
     }))
-}
-
-/// The variables that are saved with their values, and those that are saved by name.
-fn inherited() -> (BTreeMap<String, String>, BTreeSet<String>) {
-    let is_known = |name: &str| INHERITED.contains(&name) || name.starts_with("LC_");
-    let all = crate::environment::variables().filter(|(name, _)| {
-        is_known(name) || PASSED_PREFIXES.iter().any(|it| name.starts_with(it))
-    });
-    let (saved, passed): (_, BTreeMap<_, _>) = all.partition(|(name, value)| {
-        // Options may have a password, or a URL with one.
-        let has_secret = value.contains("://")
-            || value.split(' ').any(|it| it.starts_with('-') && is_secret(it));
-        is_known(name) && !is_secret(name) && !has_secret
-    });
-    (saved, passed.into_keys().collect())
 }

@@ -1,0 +1,96 @@
+//! The environment of a test command: what it inherits from the shell, and what `--env` adds.
+
+use crate::cli::exit::{Blame, Failure};
+use crate::secrets::is_secret;
+use anyhow::anyhow;
+use chaos_backend_formats::test_output::REPORTERS;
+use std::collections::{BTreeMap, BTreeSet};
+use std::env;
+
+/// The variables that toolchains read, and that hold no secrets. Others would make a run depend on the shell.
+pub(super) const INHERITED: &[&str] = &[
+    "HOME",
+    "USER",
+    "LANG",
+    "TZ",
+    "LD_LIBRARY_PATH",
+    "JAVA_HOME",
+    "VIRTUAL_ENV",
+    "CONDA_PREFIX",
+    "CARGO_HOME",
+    "CARGO_TARGET_DIR",
+    "RUSTUP_HOME",
+    "GOROOT",
+    "GOPATH",
+    "GOCACHE",
+    "GOFLAGS",
+    "GODEBUG",
+    "GORACE",
+    "GOMAXPROCS",
+    "GOTOOLCHAIN",
+    "GOEXPERIMENT",
+    "CGO_ENABLED",
+    "NODE_ENV",
+    "NODE_OPTIONS",
+    "NODE_PATH",
+    "PYTEST_ADDOPTS",
+    "PYTEST_PLUGINS",
+    "PYTHONDONTWRITEBYTECODE",
+    "PYTHONHASHSEED",
+    "PYTHONHOME",
+    "PYTHONPATH",
+    "PYTHONUNBUFFERED",
+    "PYTHONWARNINGS",
+    "RUST_BACKTRACE",
+    "RUST_LOG",
+    "RUST_MIN_STACK",
+    "RUST_TEST_THREADS",
+];
+/// Projects name their own variables so, too. Those may be secrets, so only their names are saved.
+const PASSED_PREFIXES: [&str; 3] = ["PYTHON", "PYTEST_", "RUST_"];
+
+pub(super) struct Variables {
+    /// A run saves these with their values.
+    pub(super) saved: BTreeMap<String, String>,
+    /// A run saves only these names, and reads the values from the environment of chaos.
+    pub(super) passed: BTreeSet<String>,
+}
+
+impl Variables {
+    /// `stated` has the values of `--env`.
+    pub(super) fn new(stated: &[String]) -> Result<Variables, Failure> {
+        let (mut variables, mut passed) = inherited();
+        for text in stated {
+            match text.split_once('=') {
+                Some(("", _)) => {
+                    return Err(anyhow!("--env: expected NAME=VALUE or NAME, found `{text}`"))
+                        .usage();
+                }
+                Some((name, value)) => {
+                    passed.remove(name);
+                    variables.insert(name.to_owned(), value.to_owned());
+                }
+                None if env::var(text).is_ok() => _ = passed.insert(text.clone()),
+                None => return Err(anyhow!("--env: the variable `{text}` is not set")).usage(),
+            }
+        }
+        variables.entry(REPORTERS.to_owned()).or_insert_with(|| "1".to_owned());
+        variables.retain(|name, _| !passed.contains(name));
+        Ok(Variables { saved: variables, passed })
+    }
+}
+
+/// The variables that are saved with their values, and those that are saved by name.
+fn inherited() -> (BTreeMap<String, String>, BTreeSet<String>) {
+    let is_known = |name: &str| INHERITED.contains(&name) || name.starts_with("LC_");
+    let all = crate::environment::variables().filter(|(name, _)| {
+        is_known(name) || PASSED_PREFIXES.iter().any(|it| name.starts_with(it))
+    });
+    let (saved, passed): (_, BTreeMap<_, _>) = all.partition(|(name, value)| {
+        // Options may have a password, or a URL with one.
+        let has_secret = value.contains("://")
+            || value.split(' ').any(|it| it.starts_with('-') && is_secret(it));
+        is_known(name) && !is_secret(name) && !has_secret
+    });
+    (saved, passed.into_keys().collect())
+}
