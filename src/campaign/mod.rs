@@ -28,9 +28,11 @@ mod scheduler;
 mod store;
 mod worlds;
 
+pub use config::changes::{Changes, Inputs};
 pub use config::options::{CampaignOptions, quoted};
 pub use config::regressions::keep as keep_regression;
 pub use config::replay_command::ReplayCommand;
+pub use config::verifying::with_present_target;
 pub use config::{machine, options, origin, shipped, workloads};
 pub use failure::{Blame, Failure};
 pub use interrupt::interrupt_on_signals;

@@ -1,5 +1,6 @@
 //! The ways to get a campaign that is ready to run: new, resumed, as a shard, a replay or a verification.
 
+use super::config::changes::Changes;
 use super::config::options::{CampaignOptions, EngineOptions, ReportOptions, RunCount};
 use super::config::order::{Shard, Turn};
 use super::config::saved::SavedOptions;
@@ -25,7 +26,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU64;
 use std::path::{Path, PathBuf};
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, SystemTime};
 
 impl Campaign {
     /// A new campaign.
@@ -74,6 +75,15 @@ impl Campaign {
         let files = saved.files();
         let source = Source::Workloads(loaded);
         Ok(Campaign::of(saved.options, source, files, start, BTreeSet::new()))
+    }
+
+    /// Adds what its workloads do not test.
+    #[cfg(backend)]
+    pub fn with_diagnostics(mut self, diagnostics: &[Diagnostic]) -> Campaign {
+        for workload in &mut self.spec.start.workloads {
+            workload.diagnostics.extend(diagnostics.iter().cloned());
+        }
+        self
     }
 
     /// The rest of an interrupted campaign. Only options that do not change its runs may be new.
@@ -182,14 +192,16 @@ impl Campaign {
     /// an interrupted verification.
     pub fn verification(
         plan: Plan,
-        finding: SavedFinding,
+        (finding, changes): (SavedFinding, &Changes),
         mut options: CampaignOptions,
         resumed: Option<&Path>,
         targets: &Targets,
     ) -> Result<Campaign, Failure> {
         let mut surroundings = Surroundings::of(&finding, &plan, &options, targets)?;
+        surroundings.objection = changes.objection();
         let mut start = CampaignStart {
             verifies: Some(Box::new(finding)),
+            changes: changes.all(),
             ..start_of_replay(&plan, &options, None)
         };
         let (mut runs, mut done, mut journal) = (NonZeroU64::MIN, BTreeSet::new(), None);
@@ -235,6 +247,7 @@ impl Campaign {
         let mut campaign = Campaign::of(options, Source::Plan(Box::new(plan)), files, start, done);
         let workload = &mut campaign.spec.start.workloads[0];
         workload.accepted = std::mem::take(&mut surroundings.accepted);
+        workload.diagnostics.extend(surroundings.remark.take());
         match &surroundings.search {
             Some(search) => workload.faults.extend(search.workload.fault_names()),
             None => workload.diagnostics.extend([Diagnostic::NoNewRuns]),
@@ -266,7 +279,8 @@ impl Campaign {
         let order = start.order(&options, done);
         start.runs = order.total();
         let (sharers, surroundings) = (BTreeMap::new(), Surroundings::default());
-        let spec = Spec { options, source, files, start, order, sharers, surroundings };
+        let began = SystemTime::now();
+        let spec = Spec { options, source, files, start, order, sharers, surroundings, began };
         Campaign { spec, resumed: None, whole: None }
     }
 }

@@ -327,7 +327,7 @@ impl<T> Batch for Scheduler<'_, T> {
     }
 
     fn is_at(&self, number: usize, plan: &Plan, status: RunStatus, time: Nanos) {
-        let status = if plan.target.is_test() { RunStatus::Commands } else { status };
+        let status = if plan.target.is_test() { status.of_test_command() } else { status };
         (self.show)(&CampaignEvent::IsAt {
             seed: (number == RUN).then(|| plan.id()),
             status,

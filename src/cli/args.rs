@@ -178,6 +178,9 @@ pub(super) struct TestArgs {
     /// Read the results from the JUnit XML that the command writes to this path or glob
     #[arg(long, value_name = "GLOB", value_parser = clap::builder::NonEmptyStringValueParser::new())]
     pub(super) test_results: Option<String>,
+    /// Build the other programs that the tests start with this shell command, now and before each verification
+    #[arg(long, value_name = "COMMAND", value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    pub(super) build_command: Option<String>,
     /// Run in real time, where failures do not reproduce
     #[arg(long)]
     pub(super) real_time: bool,
@@ -254,6 +257,9 @@ pub(super) struct ReplayArgs {
     /// Verify a fix: run the failure under other schedules, then its original plan and new runs, with the present code; exit with 0 if it is fixed
     #[arg(long, conflicts_with_all = ["until", "seed", "build", "trust"])]
     pub(super) verify: bool,
+    /// Build your programs with this shell command before --verify tests them [default: that of `chaos test`]
+    #[arg(long, value_name = "COMMAND", requires = "verify", value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    pub(super) build_command: Option<String>,
     /// Continue the interrupted verification in this folder
     #[arg(long, value_name = "DIR", requires = "verify", conflicts_with = "runs")]
     pub(super) resume: Option<PathBuf>,

@@ -4,7 +4,7 @@ use super::args::{Command, ReplayArgs};
 use super::exit::{ExitCode, Failure};
 use super::{mutants, replay, shrink};
 use crate::campaign::options::WorldOptions;
-use crate::campaign::origin;
+use crate::campaign::{Inputs, origin};
 use crate::platform::{needs_linux, use_simulator};
 use crate::report::folder::read_world;
 use chaos::targets::Targets;
@@ -23,7 +23,11 @@ pub(super) fn command(command: Command, targets: &Targets) -> Result<ExitCode, F
             origin::enter(&mut args.what, &mut args.out)?;
             let plan = replay::plan(&args, targets)?;
             use_simulator(&mut args.world, [&plan.target], targets)?;
-            Ok(ExitCode::of(&replay::repeat(plan, args, None, targets)?))
+            let finished = match replay::finding(&args, &plan, &Inputs::default(), targets)? {
+                Some(finding) => replay::verify(plan, finding, args, targets)?,
+                None => replay::repeat(plan, args, None, targets)?,
+            };
+            Ok(ExitCode::of(&finished))
         }
         Command::Shrink(mut args) => {
             follow(&mut args.world, &args.what)?;
@@ -50,6 +54,7 @@ fn linux_only(args: &ReplayArgs) -> Option<&'static str> {
         (is_pack, "a pack"),
         (args.until.is_some(), "`--until`"),
         (args.rebuild, "`--rebuild`"),
+        (args.build_command.is_some(), "`--build-command`"),
         (!args.env.is_empty(), "`--env`"),
     ];
     asked.into_iter().find_map(|(is_asked, what)| is_asked.then_some(what))

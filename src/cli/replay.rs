@@ -4,8 +4,10 @@ use super::args::ReplayArgs;
 use super::exit::{Blame, Failure};
 use super::logs::{LogsSink, look};
 use crate::campaign::options::{ReportOptions, RunCount};
-use crate::campaign::{Campaign, CampaignOptions, Finished, workloads};
-use crate::record::Sink;
+use crate::campaign::{
+    Campaign, CampaignOptions, Changes, Finished, Inputs, with_present_target, workloads,
+};
+use crate::record::{SavedFinding, Sink};
 use crate::report::folder::read_world;
 use crate::report::reproducer::Reproducer;
 use anyhow::anyhow;
@@ -61,6 +63,7 @@ pub(super) fn plan(args: &ReplayArgs, targets: &Targets) -> Result<Plan, Failure
         plan.check(targets)
             .map_err(|problem| anyhow!("{}: {problem}", args.what.display()))
             .usage()?;
+        let plan = with_present_target(plan, &args.what, targets)?;
         // The files of a fix may be newer than the saved date.
         let machine = plan.machine.clone();
         return Ok(if args.world.exact {
@@ -79,6 +82,29 @@ pub(super) fn plan(args: &ReplayArgs, targets: &Targets) -> Result<Plan, Failure
     )
 }
 
+/// With `--verify`, the finding and what has changed since. `plan` has the programs that are tested now.
+pub(super) fn finding(
+    args: &ReplayArgs,
+    plan: &Plan,
+    inputs: &Inputs,
+    targets: &Targets,
+) -> Result<Option<(SavedFinding, Changes)>, Failure> {
+    let Some(saved) = reproducer(args)? else { return Ok(None) };
+    let changes = Changes::since(&args.what, (&saved.plan.target, &plan.target), inputs, targets);
+    Ok(Some((saved.finding, changes)))
+}
+
+pub(super) fn verify(
+    plan: Plan,
+    (finding, changes): (SavedFinding, Changes),
+    args: ReplayArgs,
+    targets: &Targets,
+) -> Result<Finished, Failure> {
+    let (resume, trace) = (args.resume.clone(), trace(&args));
+    Campaign::verification(plan, (finding, &changes), options(args), resume.as_deref(), targets)?
+        .run(targets, trace)
+}
+
 /// `changes` are those of a saved exact run's inputs.
 pub(super) fn repeat(
     plan: Plan,
@@ -86,9 +112,16 @@ pub(super) fn repeat(
     changes: Option<Vec<String>>,
     targets: &Targets,
 ) -> Result<Finished, Failure> {
-    let finding = reproducer(&args)?.map(|it| it.finding);
-    let trace = args.trace.then(|| Box::new(LogsSink(look(&args.look))) as Box<dyn Sink>);
-    let options = CampaignOptions {
+    let trace = trace(&args);
+    Campaign::replay(plan, options(args), changes).run(targets, trace)
+}
+
+fn trace(args: &ReplayArgs) -> Option<Box<dyn Sink>> {
+    args.trace.then(|| Box::new(LogsSink(look(&args.look))) as Box<dyn Sink>)
+}
+
+fn options(args: ReplayArgs) -> CampaignOptions {
+    CampaignOptions {
         workloads: vec![args.what],
         runs: args.runs.or((!args.verify).then_some(NonZeroU64::MIN)).map(RunCount::Fixed),
         seed: args.seed,
@@ -102,12 +135,5 @@ pub(super) fn repeat(
         world: args.world,
         report: ReportOptions { format: args.format, ..ReportOptions::default() },
         ..CampaignOptions::default()
-    };
-    let campaign = match finding {
-        Some(finding) => {
-            Campaign::verification(plan, finding, options, args.resume.as_deref(), targets)?
-        }
-        None => Campaign::replay(plan, options, changes),
-    };
-    campaign.run(targets, trace)
+    }
 }

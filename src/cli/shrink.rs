@@ -20,7 +20,7 @@ use chaos::finding::failures;
 use chaos::plan::{Plan, Size};
 use chaos::shrink::{self, Deadline, Goal, Shrunk, Trials};
 use chaos::story::Run;
-use chaos::story::machine::explanation;
+use chaos::story::machine::{explanation, narrowed_dimensions};
 use chaos::targets::Targets;
 use chaos::text::one_line;
 use chaos::world::{World, WorldKind};
@@ -81,7 +81,10 @@ pub(super) fn shrink(
         let _ = std::fs::remove_dir(&out).and_then(|()| std::fs::remove_dir(&args.out));
         return nothing(plan, args, world, &deadline);
     };
-    complain(&format!("{}\nfrom {}", goal.signature, Size::of(plan)));
+    complain(&goal.signature.to_string());
+    if !plan.target.is_test() {
+        complain(&format!("from {}", Size::of(plan)));
+    }
     let start = (plan, Some(execution));
     let show = trial_counter();
     let shown = &TrialWorld::shown(world, &show);
@@ -121,7 +124,9 @@ fn outcome(found: &Shrunk, world: &dyn World, deadline: &Deadline, continuation:
     let end = match found.minimal {
         true => "nothing more can be removed",
         false if is_empty => "it needs no fault and no operation",
-        false if size.is_readable() && !deadline.is_over() => "that is small enough to read",
+        false if size.is_readable() && !deadline.is_over() && !found.plan.target.is_test() => {
+            "that is small enough to read"
+        }
         false if deadline.is_interrupted() => "it was interrupted, so it may not be minimal",
         false if found.is_out_of_time => "the time limit was reached, so it may not be minimal",
         false => "its trials are used up, so it may not be minimal",
@@ -133,7 +138,10 @@ fn outcome(found: &Shrunk, world: &dyn World, deadline: &Deadline, continuation:
             format!("{end}\n\ncontinue:\n{continuation}")
         }
     };
-    format!("shrunk to {size} in {trials} trials: {end}")
+    match found.plan.target.is_test() {
+        true => format!("{trials} trials: {end}"),
+        false => format!("shrunk to {size} in {trials} trials: {end}"),
+    }
 }
 
 /// The command that shrinks the result for twice as long.
@@ -210,13 +218,19 @@ fn violation(
     Some((found.what, found.execution))
 }
 
-/// Prints the size of the smallest plan now and then.
+/// Prints the size of the smallest plan now and then. For a test it prints the dimensions that the failure needs.
 fn progress() -> impl FnMut(&Plan) {
-    let (began, mut last) = (Instant::now(), None);
+    let (began, mut last, mut needs) = (Instant::now(), None, None);
     move |plan| {
-        if last.is_none_or(|last: Instant| last.elapsed() > PACE) {
+        let seconds = began.elapsed().as_secs_f64();
+        if plan.target.is_test() {
+            let now = plan.machine.as_deref().and_then(narrowed_dimensions);
+            if let Some(text) = now.as_ref().filter(|_| now != needs) {
+                complain(&format!("{seconds:5.1} s: {text}"));
+            }
+            needs = now;
+        } else if last.is_none_or(|last: Instant| last.elapsed() > PACE) {
             last = Some(Instant::now());
-            let seconds = began.elapsed().as_secs_f64();
             complain(&format!("{seconds:5.1} s: {}", Size::of(plan)));
         }
     }

@@ -354,7 +354,7 @@ impl CampaignEnd {
                         .start
                         .verifies
                         .as_ref()
-                        .is_some_and(|finding| finding.signature().matches(failure))
+                        .is_some_and(|finding| finding.signature().recurs_in(failure))
             })
         };
         (!first.is_empty() && !first.iter().any(shows_it)).then_some(&saved.kind)

@@ -61,6 +61,11 @@ pub enum CampaignEvent {
     },
     /// A counterexample is saved. The event is repeated when it also has its rate.
     Shrunk(Box<ShrunkRun>),
+    /// Shrinking has found the dimensions of the machine that the failure of a test needs.
+    Narrowed {
+        run: Box<RunRecord>,
+        needs: String,
+    },
     /// The plan of a failure runs under other schedules, so that a fix can be verified later.
     Measuring(Box<RunRecord>),
     /// A saved failure did not reproduce, so its plan runs under other schedules.

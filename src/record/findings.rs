@@ -53,6 +53,17 @@ pub struct Finding<'a> {
     pub control: Option<&'a Control>,
 }
 
+/// The verdict of `chaos replay --verify`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, schemars::JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum FixVerdict {
+    Fixed,
+    /// The failure occurred again.
+    NotFixed,
+    /// It did not occur, but evidence is missing, or another failure occurred.
+    NotVerified,
+}
+
 /// A finding of an earlier campaign whose fix is verified.
 #[derive(Clone, Copy, Debug)]
 pub struct Fixed<'a> {
@@ -98,6 +109,7 @@ impl<'a> Finding<'a> {
             before,
             witnesses: self.cause.map(|cause| cause.witnesses.clone()).unwrap_or_default(),
             needs_proof: self.needs_proof,
+            sources: None,
         }
     }
 
@@ -284,13 +296,42 @@ impl CampaignEnd {
                 all.push(Fixed { workload, finding, verification });
             }
         }
-        if let Some((finding, verification)) = self.verified().filter(|(_, it)| it.is_fixed()) {
+        if let (Some((finding, verification)), Some(FixVerdict::Fixed)) =
+            (self.verified(), self.fix_verdict())
+        {
             all.push(Fixed { workload: &self.start.workloads[0].name, finding, verification });
         }
         all
     }
 
-    /// The result of `chaos replay --verify`.
+    /// The one verdict of `chaos replay --verify`, which all reports print.
+    pub fn fix_verdict(&self) -> Option<FixVerdict> {
+        let signature = self.start.verifies.as_ref()?.signature();
+        let mut failed = self.runs.failures().flatten();
+        let recurs = |run: &RunRecord| run.failures().iter().any(|own| signature.recurs_in(own));
+        Some(match &self.runs.verification {
+            Some(result) if result.has_failed() => FixVerdict::NotFixed,
+            Some(result) if result.is_fixed() && self.status() == Status::Valid => {
+                FixVerdict::Fixed
+            }
+            None if failed.any(recurs) => FixVerdict::NotFixed,
+            _ => FixVerdict::NotVerified,
+        })
+    }
+
+    /// The evidence for that verdict, as sentences.
+    pub fn fix_evidence(&self) -> Option<String> {
+        Some(match (&self.runs.verification, self.fix_verdict()?) {
+            (Some(result), FixVerdict::NotVerified) if result.is_fixed() => {
+                "The failure did not occur, but a diagnostic leaves the result unknown.".to_owned()
+            }
+            (Some(result), _) => result.scope(),
+            (None, FixVerdict::NotFixed) => "The counterexample still fails.".to_owned(),
+            (None, _) => "The counterexample has no verdict.".to_owned(),
+        })
+    }
+
+    /// The counts of `chaos replay --verify`, unless its counterexample decided it.
     pub fn verified(&self) -> Option<(&SavedFinding, &Verification)> {
         Some((self.start.verifies.as_deref()?, self.runs.verification.as_ref()?))
     }

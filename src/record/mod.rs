@@ -16,7 +16,7 @@ pub use chaos::experiment::Rate;
 pub use diagnostics::Reported;
 pub use end::{CampaignEnd, Expectation, MarkCount, NotReproduced, Recurrence};
 pub use event::{CampaignEvent, Sink};
-pub use findings::{Finding, Fixed, State};
+pub use findings::{Finding, FixVerdict, Fixed, State};
 pub use run::{
     Cause, Control, Coverage, FaultCounts, Injections, OperationCounts, Remark, RunRecord, Service,
     Services, ShrunkRun, VictimRoles,

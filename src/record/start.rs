@@ -51,6 +51,9 @@ pub struct CampaignStart {
     /// The finding whose fix they verify.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub verifies: Option<Box<SavedFinding>>,
+    /// What has changed since that finding.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub changes: Vec<String>,
     /// The trials that a right fix takes besides those runs.
     #[serde(skip)]
     pub verifying_trials: u64,
@@ -170,6 +173,9 @@ pub struct SavedFinding {
     /// See [`Signature::Symptom`].
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub needs_proof: bool,
+    /// For a regression, a hash of the project in which it was found.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sources: Option<String>,
 }
 
 impl SavedFinding {
@@ -184,6 +190,7 @@ impl SavedFinding {
             before,
             witnesses,
             needs_proof: false,
+            sources: None,
         }
     }
 
@@ -239,11 +246,14 @@ impl StoredPlan {
     fn new(mut plan: Plan, id: u64) -> StoredPlan {
         // Commands may have secrets, and the file is committed.
         plan.invariants.clear();
+        let only_test = plan.only_test();
         if plan.target.has_test_command() {
-            plan.template = None;
+            plan.template.take_if(|_| only_test.is_none());
+            plan.template.iter_mut().for_each(|template| template.commands.clear());
         }
         (plan.target.server, plan.target.program) = (None, None);
         plan.template.iter_mut().for_each(|template| template.env.clear());
+        plan.select_test(only_test);
         let lineage = Some(Lineage { id, strategy: "regression".to_owned(), parent: None });
         StoredPlan(Box::new(Plan { lineage, ..plan }))
     }

@@ -89,7 +89,7 @@ fn regular(path: &Path, options: &mut OpenOptions, most: u64) -> io::Result<File
 
 /// Writes a file beside its place and then renames it, so that it is never incomplete and an older one
 /// stays if the disk is full.
-pub(super) fn write(
+pub(crate) fn write(
     path: &Path,
     content: impl FnOnce(&mut dyn Write) -> io::Result<()>,
 ) -> io::Result<()> {
@@ -148,7 +148,7 @@ fn followed(path: &Path) -> io::Result<PathBuf> {
     Err(io::Error::from_raw_os_error(libc::ELOOP))
 }
 
-pub(super) fn read_json<T: DeserializeOwned>(path: &Path) -> Result<T, FolderError> {
+pub(crate) fn read_json<T: DeserializeOwned>(path: &Path) -> Result<T, FolderError> {
     let text = read(path, MOST_JSON).map_err(refused(path))?;
     serde_json::from_slice(&text).map_err(|reason| {
         let (path, line) = (path.into(), reason.line());
@@ -156,7 +156,7 @@ pub(super) fn read_json<T: DeserializeOwned>(path: &Path) -> Result<T, FolderErr
     })
 }
 
-pub(super) fn json(out: &mut dyn Write, value: &impl Serialize) -> io::Result<()> {
+pub(crate) fn json(out: &mut dyn Write, value: &impl Serialize) -> io::Result<()> {
     serde_json::to_writer_pretty(&mut *out, value)?;
     out.write_all(b"\n")
 }

@@ -75,6 +75,10 @@ struct CampaignReport {
     interrupted: bool,
     /// The command that continues it, if it was interrupted.
     resume: Option<String>,
+    /// With `--verify`: its verdict.
+    fix: Option<crate::record::FixVerdict>,
+    /// With `--verify`: what has changed since the failure.
+    changes: Vec<String>,
     /// With `--verify`: what has passed and what has failed, in sentences.
     verification: Option<String>,
     /// The duration in nanoseconds.
@@ -359,7 +363,9 @@ impl CampaignReport {
             status: words::status(end.status()),
             interrupted: end.interrupted,
             resume: words::resume(end),
-            verification: verification(end),
+            fix: end.fix_verdict(),
+            changes: end.start.changes.clone(),
+            verification: end.fix_evidence(),
             elapsed: end.elapsed.0,
             runs: Counts::of(Some(&end.runs.tally)),
             workloads: start.workloads.iter().map(workload).collect(),
@@ -397,15 +403,6 @@ fn evidence(finding: &Finding<'_>, end: &CampaignEnd) -> Option<EvidenceReport> 
     let mut violations = saved.outcomes.iter().filter_map(Outcome::violation);
     let own = violations.find(|violation| violation.property.name() == finding.id.property());
     Some(EvidenceReport::of(&saved.run(), own.or(saved.run().violation())?))
-}
-
-fn verification(end: &CampaignEnd) -> Option<String> {
-    end.start.verifies.as_ref()?;
-    Some(match end.verified() {
-        Some((_, verification)) => verification.scope(),
-        None if end.runs.tally.invalid > 0 => "The counterexample still fails.".to_owned(),
-        None => "The counterexample has no verdict.".to_owned(),
-    })
 }
 
 fn remarks(finding: &Finding<'_>) -> Vec<String> {

@@ -1,8 +1,8 @@
 //! Phrases about campaigns.
 
 use crate::record::{
-    CampaignEnd, Control, Finding, Rate, Recurrence, Regression, Reported, RunRecord, ShrunkRun,
-    State, Tally, Tried,
+    CampaignEnd, CampaignStart, Control, Finding, Rate, Recurrence, Regression, Reported,
+    RunRecord, ShrunkRun, State, Tally, Tried,
 };
 use chaos::check::control::Cause;
 use chaos::diagnostic::Severity;
@@ -111,6 +111,14 @@ pub(super) fn consequences(finding: &Finding<'_>) -> Option<String> {
     (!names.is_empty()).then(|| format!("later violations in such runs: {}", names.join(", ")))
 }
 
+/// What a verification has found to be different.
+pub(super) fn changes(start: &CampaignStart) -> String {
+    match &start.changes[..] {
+        [] => "No file or setting has changed since the failure.".to_owned(),
+        all => format!("Since the failure, {}.", text::one_line(&text::listed(all))),
+    }
+}
+
 /// The result of shrinking a failure.
 pub(crate) fn shrunk(shrunk: &ShrunkRun) -> String {
     let replays = |of| count(of, "replay");
@@ -133,7 +141,10 @@ pub(crate) fn shrunk(shrunk: &ShrunkRun) -> String {
         false => "minimal counterexample",
     };
     let case = match (shrunk.is_test, shrunk.unfinished) {
-        (true, true) => format!("there was no time to find its cause{reproduces}"),
+        (true, true) if shrunk.cause.is_empty() => {
+            format!("there was no time to find its cause{reproduces}")
+        }
+        (true, true) => format!("the search for single events is unfinished{reproduces}"),
         (true, false) => format!("the minimized run{reproduces}"),
         (false, _) if !shrunk.steps.is_empty() => {
             format!(

@@ -4,24 +4,17 @@
 use super::builds::{Cache, Part};
 use super::environment;
 use super::kernel::Kernel;
-use chaos_node::fnv1a;
-use chaos_os::hash::fnv1a_of;
+use chaos_os::hash::of_file;
 use chaos_os::output::print_error;
 use chaos_property::{Exactness, ProgramFile, Repeat};
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::{self, File, Metadata};
-use std::io::{self, Read};
+use std::fs;
+use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, Once, PoisonError};
 use std::{env, fmt};
-
-/// A larger file is hashed in parts of this size, in bytes.
-const PART: u64 = 256 << 20;
-
-/// A private file up to this size, in bytes, may hold a password that could be guessed from its hash.
-const GUESSABLE: u64 = 256;
 
 /// The hashes that this process has computed.
 static HASHES: Mutex<BTreeMap<Stamp, u64>> = Mutex::new(BTreeMap::new());
@@ -172,22 +165,9 @@ pub(super) fn describe(path: &Path) -> io::Result<ProgramFile> {
     let mut hashes = HASHES.lock().unwrap_or_else(PoisonError::into_inner);
     let hash = match hashes.entry(stamp) {
         Entry::Occupied(known) => *known.get(),
-        Entry::Vacant(place) => *place.insert(hash(path, &metadata)?),
+        Entry::Vacant(place) => *place.insert(of_file(path, &metadata)?),
     };
     Ok(ProgramFile { path: path.display().to_string(), size, hash: format!("{hash:016x}") })
-}
-
-fn hash(path: &Path, metadata: &Metadata) -> io::Result<u64> {
-    // Neither executable, nor readable by others.
-    if metadata.len() <= GUESSABLE && metadata.mode() & 0o177 == 0 {
-        return Ok(fnv1a(format!("{}.{}", metadata.mtime(), metadata.mtime_nsec()).as_bytes()));
-    }
-    let file = File::open(path)?;
-    let mut hash = 0_u64;
-    for _ in 0..metadata.len().div_ceil(PART).max(1) {
-        hash = hash.rotate_left(1) ^ fnv1a_of(&mut (&file).take(PART))?;
-    }
-    Ok(hash)
 }
 
 #[cfg(test)]

@@ -54,6 +54,7 @@ mod world;
 
 pub use environment::Environment;
 pub use host::{BadLimit, Host};
+pub use inventory::Change;
 pub use limits::{Unfit, host_cpu_limit};
 pub use path::Obstacle;
 pub use world::Exact;

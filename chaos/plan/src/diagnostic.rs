@@ -465,6 +465,11 @@ diagnostics! {
     => ("{detail}"),
     fix: "Check whether the project depends on that (`chaos help compose`)";
 
+    /// `chaos test` found no kernel for exact runs, so it only repeated the command in real time.
+    Warning "no-kernel" NoKernel
+    => ("the tests ran in real time, so no schedule, clock or other dimension was varied, and failures will not reproduce"),
+    fix: "Build the kernel of exact runs with `chaos kernel`, or ask for such runs with `--real-time`";
+
     /// Nodes have no network namespaces, so fewer network faults work.
     Warning "no-namespaces" NoNamespaces { detail: String }
     => ("{detail}"),
@@ -584,6 +589,21 @@ diagnostics! {
     Note "unfinished" Unfinished { step: Step, seed: u64, error: Option<String> }
     => ("{step} of run {seed} is unfinished{}", error.as_ref().map_or(String::new(), |error| format!(": {error}"))),
     fix: "After an interruption or an error use `--resume`. If the time ran out, use `chaos shrink --time`. Only `--exact` without `--budget` has no time limit";
+
+    /// A verification takes only `target` and `accept` from the present workload, because a weaker test is no fix.
+    Note "stored-workload" StoredWorkload { detail: String }
+    => ("{detail}"),
+    fix: "Run a new campaign to test the whole present workload";
+
+    /// `chaos test --real-time` only repeats the command.
+    Note "nothing-varied" NothingVaried
+    => ("the tests ran in real time, so no schedule, clock or other dimension was varied, and failures will not reproduce"),
+    fix: "Leave out `--real-time` to vary them";
+
+    /// `chaos test -- cargo test` does not run doctests, because they are compiled each time that they run.
+    Note "doctests-left-out" DoctestsLeftOut
+    => ("doctests are left out, because they are compiled each time that they run"),
+    fix: "Run them with `cargo test --doc`";
 
     /// Runs were unknown only because the machine stalled, so they were executed again with few others. Both executions are checked and saved.
     Note "repeated-after-stall" RepeatedAfterStall { runs: u64 }

@@ -39,6 +39,11 @@ pub(super) enum TrialResult {
 }
 
 impl TrialResult {
+    /// Which of two siblings a run shows can depend on the node of its final read, so both count.
+    pub(super) fn is_recurrence(self) -> bool {
+        matches!(self, TrialResult::SameFailure | TrialResult::Sibling)
+    }
+
     /// A trial passes only if the failure could have shown in it.
     pub(super) fn of(
         trial: &Case,
@@ -110,7 +115,8 @@ async fn sample(lab: &Lab, plan: Plan, signature: &Signature) -> Measurement {
     let mut trials = lab.series(Purpose::AnotherSchedule, 4 * budget, move |number| {
         neighbour(&center, number as u64)
     });
-    let (mut own, mut with_siblings, mut rate) = (Rate::default(), Rate::default(), None);
+    // The witnesses come from the trials that have the failure itself.
+    let (mut same, mut rate) = (0, None::<Rate>);
     let (mut witnesses, mut inconclusive) = (BTreeMap::<Witness, u64>::new(), 0);
     while inconclusive < MAX_INCONCLUSIVE
         && let Some((number, trial)) = trials.next().await
@@ -120,16 +126,15 @@ async fn sample(lab: &Lab, plan: Plan, signature: &Signature) -> Measurement {
             inconclusive += 1;
             continue;
         } else if result == TrialResult::SameFailure {
+            same += 1;
             for witness in Witness::of(&trial, signature) {
                 *witnesses.entry(witness).or_default() += 1;
             }
         }
         inconclusive = 0;
-        own.count(result == TrialResult::SameFailure);
-        with_siblings.count(matches!(result, TrialResult::SameFailure | TrialResult::Sibling));
-        // A sibling fails a verification too, so it counts if the failure itself is rare.
-        let is_frequent = own.passes_needed().is_some_and(|needed| needed <= FEW_PASSES);
-        let Rate { failed, of } = *rate.insert(if is_frequent { own } else { with_siblings });
+        let rate = rate.get_or_insert_default();
+        rate.count(result.is_recurrence());
+        let Rate { failed, of } = *rate;
         // Beyond the budget it goes on only with a failure that is frequent, but has too few samples yet.
         let is_settled = failed >= ENOUGH_FAILURES / 2 || of >= 10 * (failed + 1);
         if failed >= ENOUGH_FAILURES || (number + 1 >= budget && is_settled) {
@@ -138,7 +143,7 @@ async fn sample(lab: &Lab, plan: Plan, signature: &Signature) -> Measurement {
     }
     // Schedules differ in which subtests fail. One that failed only once may have a random name.
     witnesses.retain(|witness, times| {
-        *times == own.failed || (*times > 1 && matches!(witness, Witness::Test(_)))
+        *times == same || (*times > 1 && matches!(witness, Witness::Test(_)))
     });
     Measurement { plan, rate, witnesses: witnesses.into_keys().collect(), rejected: None }
 }

@@ -446,6 +446,8 @@ fn verified_accepting(
         new_runs: Vec::new(),
         earlier: Verification::default(),
         effort: Effort::REQUESTED,
+        points: None,
+        objection: None,
     };
     let (run, own) = (case(small.clone(), edited, &context), Some(claim.clone()));
     let mut last =

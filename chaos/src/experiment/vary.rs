@@ -33,8 +33,14 @@ pub fn reschedule(mut plan: Plan, fork: Fork, seed: u64) -> Plan {
             if let Some(machine) = &mut plan.machine {
                 let preemption = machine.varies(Dimension::Preemption).then_some(seed);
                 let kept = *machine.clone();
-                **machine =
-                    Machine { preemption, events: None, loops: None, minimal: false, ..kept };
+                **machine = Machine {
+                    preemption,
+                    events: None,
+                    loops: None,
+                    narrowed: false,
+                    minimal: false,
+                    ..kept
+                };
             }
         }
         Fork::Start => plan.seed = seed,

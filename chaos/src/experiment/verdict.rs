@@ -20,7 +20,8 @@ pub struct Examined {
 impl Claim {
     /// Whether the saved plan itself no longer shows the failure.
     pub fn survives(&self, run: &Case) -> bool {
-        run.status() != Status::Unknown && run.find(&self.signature).is_none()
+        run.status() != Status::Unknown
+            && !run.failures.iter().any(|failure| self.signature.recurs_in(failure))
     }
 }
 

@@ -4,7 +4,8 @@
 //!    [earlier rate](super::measurement).
 //! 2. They have the [evidence](Witness) that the failure could have shown.
 //! 3. The original plan passes too, because half a fix may cover just the counterexample.
-//! 4. So do the [new runs](Claim::judge_new_run) of the campaign around it.
+//! 4. So do runs with the finding's faults at the [I/O points that the fix has added](NewPoints).
+//! 5. So do the [new runs](Claim::judge_new_run) of the campaign around it.
 
 use super::blame::settle;
 use super::control::without_faults;
@@ -18,6 +19,8 @@ use crate::check::Status;
 use crate::diagnostic::Diagnostic;
 use crate::finding::{Case, Id, Signature};
 use crate::plan::Plan;
+use crate::search::NewPoints;
+pub use crate::search::PointsBefore;
 use crate::story::words::count;
 use crate::world::WorldKind;
 use schemars::JsonSchema;
@@ -71,6 +74,10 @@ pub struct Claim {
     /// The result of an interrupted verification, whose neighbours are not repeated.
     pub earlier: Verification,
     pub effort: Effort,
+    /// None if the I/O points of the failing program are not known.
+    pub points: Option<PointsBefore>,
+    /// Why no result can verify a fix, such as that nothing has changed.
+    pub objection: Option<String>,
 }
 
 impl Claim {
@@ -106,10 +113,10 @@ impl Claim {
         };
         Verification {
             new_runs: Rate {
-                failed: (result == TrialResult::SameFailure).into(),
+                failed: result.is_recurrence().into(),
                 of: (result != TrialResult::Inconclusive).into(),
             },
-            differs: matches!(result, TrialResult::Sibling | TrialResult::OtherFailure),
+            differs: result == TrialResult::OtherFailure,
             missing,
             ..Verification::default()
         }
@@ -142,6 +149,12 @@ pub struct Verification {
     /// The schedules of the run in which it was found, and of its counterexample if that was not the measured plan.
     #[serde(default)]
     pub original: Rate,
+    /// Runs that inject its faults at the I/O points that the fix has added.
+    #[serde(default)]
+    pub at_new_points: Rate,
+    /// The faults at such points that no run could inject, because it did not reach the point again.
+    #[serde(default)]
+    pub missed_points: u64,
     /// Runs of its workload with new seeds.
     #[serde(default)]
     pub new_runs: Rate,
@@ -156,11 +169,13 @@ pub struct Verification {
 impl Verification {
     /// Its trials that count. Controls do not, and neither do original plans without a verdict.
     pub fn trials(&self) -> u64 {
-        self.now.of + self.inconclusive + self.original.of
+        self.now.of + self.inconclusive + self.original.of + self.at_new_points.of
     }
 
     pub fn has_failed(&self) -> bool {
-        [self.now, self.original, self.new_runs].iter().any(|rate| rate.failed > 0)
+        [self.now, self.original, self.at_new_points, self.new_runs]
+            .iter()
+            .any(|rate| rate.failed > 0)
     }
 
     /// Whether nothing so far speaks against the fix, so that further executions are worth their time.
@@ -242,6 +257,20 @@ impl Verification {
             }
             _ => {}
         }
+        match self.at_new_points {
+            Rate { failed: 1.., .. } => {
+                sentences.push("But it fails at an I/O point that the edit has added.".to_owned());
+            }
+            Rate { of: of @ 1.., .. } if is_clean => {
+                sentences
+                    .push(format!("{} passed with faults at new I/O points.", count(of, "run")));
+            }
+            _ => {}
+        }
+        if self.missed_points > 0 {
+            let faults = count(self.missed_points, "fault");
+            sentences.push(format!("{faults} could not be injected at a new I/O point."));
+        }
         match self.new_runs {
             Rate { failed: 1.., .. } => {
                 sentences.push("But a new run has the same failure.".to_owned());
@@ -291,6 +320,7 @@ pub(super) async fn verify(lab: &Lab, run: &Case, claim: &Claim) -> (Verificatio
         unseen: claim.witnesses.iter().filter(|witness| !witness.is_in(run)).cloned().collect(),
         refutation: None,
         unrelated: None,
+        points: claim.points.as_ref().and_then(|before| NewPoints::new(before, &run.plan)),
     };
     let needed = claim.schedules(lab.context.world);
     verifier.neighbours(MIN_PASSES).await;
@@ -306,6 +336,10 @@ pub(super) async fn verify(lab: &Lab, run: &Case, claim: &Claim) -> (Verificatio
     if !is_early {
         verifier.originals().await;
     }
+    if verifier.is_open() {
+        verifier.result.missing.clone_from(&claim.objection);
+    }
+    verifier.new_points().await;
     verifier.result.new_runs = verifier.others(Purpose::NewRun, "new run", &claim.new_runs).await;
     let has_other = verifier.unrelated.is_some()
         || run.open().next().is_some()
@@ -332,6 +366,7 @@ struct Verifier<'a> {
     refutation: Option<Case>,
     /// The first of the other plans with any failure that is not accepted.
     unrelated: Option<Case>,
+    points: Option<NewPoints>,
 }
 
 impl Verifier<'_> {
@@ -343,9 +378,12 @@ impl Verifier<'_> {
     fn judge(&mut self, trial: Case) -> Option<bool> {
         let Claim { signature, witnesses, .. } = self.claim;
         let result = TrialResult::of(&trial, signature, witnesses, &self.lab.context.accepted);
+        if let Some(points) = &mut self.points {
+            points.observe(&trial);
+        }
         match result {
             TrialResult::SameFailure | TrialResult::Sibling | TrialResult::OtherFailure => {
-                self.result.differs = result != TrialResult::SameFailure;
+                self.result.differs = !result.is_recurrence();
                 self.refutation = Some(trial);
             }
             TrialResult::Passed => {
@@ -357,7 +395,7 @@ impl Verifier<'_> {
             }
             TrialResult::Inconclusive => return None,
         }
-        Some(result == TrialResult::SameFailure)
+        Some(result.is_recurrence())
     }
 
     /// Goes on until so many have a verdict.
@@ -418,7 +456,35 @@ impl Verifier<'_> {
         }
     }
 
-    /// These plans have other faults than the counterexample, so each gets the controls and acceptances of any run.
+    async fn new_points(&mut self) {
+        while self.is_open()
+            && let Some(plan) = self.points.as_mut().and_then(NewPoints::propose)
+        {
+            let plan = on_behalf_of(&self.run.plan, "new I/O points", plan);
+            let Some(trial) = self.lab.execute(Purpose::NewRun, plan).await else { return };
+            if let Some(has_failed) = self.judge_other(trial, &mut Vec::new()).await {
+                self.result.at_new_points.count(has_failed);
+            }
+        }
+        if self.is_open() {
+            self.result.missed_points = self.points.as_ref().map_or(0, NewPoints::missed);
+        }
+    }
+
+    /// A trial with other faults than the counterexample gets the controls and acceptances of any run.
+    async fn judge_other(&mut self, trial: Case, accepted: &mut Vec<Id>) -> Option<bool> {
+        let (trial, doubts) = settle(self.lab, trial).await;
+        self.result.missing = unproven_acceptance(&doubts);
+        let own = trial.failures.iter().filter(|failure| failure.is_accepted);
+        accepted.extend(own.map(|failure| failure.id.clone()));
+        if self.unrelated.is_none() && trial.open().next().is_some() {
+            self.unrelated = Some(trial.clone());
+        }
+        let has_failed = self.judge(trial)?;
+        self.lab.report(Milestone::Trial);
+        Some(has_failed)
+    }
+
     async fn others(&mut self, purpose: Purpose, name: &str, plans: &[Plan]) -> Rate {
         let (mut rate, mut accepted) = (Rate::default(), Vec::new());
         if plans.is_empty() || !self.is_open() {
@@ -431,21 +497,8 @@ impl Verifier<'_> {
         while self.is_open()
             && let Some((_, trial)) = trials.next().await
         {
-            let (trial, doubts) = settle(self.lab, trial).await;
-            self.result.missing = unproven_acceptance(&doubts);
-            accepted.extend(
-                trial
-                    .failures
-                    .iter()
-                    .filter(|failure| failure.is_accepted)
-                    .map(|failure| failure.id.clone()),
-            );
-            if self.unrelated.is_none() && trial.open().next().is_some() {
-                self.unrelated = Some(trial.clone());
-            }
-            if let Some(has_failed) = self.judge(trial) {
+            if let Some(has_failed) = self.judge_other(trial, &mut accepted).await {
                 rate.count(has_failed);
-                self.lab.report(Milestone::Trial);
             }
         }
         if rate.of == 0 && self.is_open() && !self.lab.is_unfinished() {

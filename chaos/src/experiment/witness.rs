@@ -102,10 +102,17 @@ impl Witness {
                 results.insert(has_passed);
             }
         };
+        let mut namesakes = Vec::new();
         for (_, note) in Note::all(execution) {
             match note {
                 Note::Test(test) => {
-                    add(Witness::Test, &test.name, test.outcome == TestOutcome::Passed);
+                    let has_passed = test.outcome == TestOutcome::Passed;
+                    add(Witness::Test, &test.name, has_passed);
+                    if let Some((_, name)) = test.name.rsplit_once(" > ")
+                        && Witness::Test(flaw(name)) == *self
+                    {
+                        namesakes.push(has_passed);
+                    }
                 }
                 Note::Command(end) => {
                     add(Witness::Command, &end.command, end.result == CommandResult::Passed);
@@ -127,6 +134,10 @@ impl Witness {
                 }
             }
         }
+        // The failed run ended before it met the test's namesakes, so any of them may be the one.
+        if results.is_empty() && namesakes.len() > 1 {
+            results.insert(!namesakes.contains(&false));
+        }
         results
     }
 }
@@ -146,7 +157,9 @@ fn key_of(event: &Event) -> Option<String> {
 impl fmt::Display for Witness {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Witness::Test(name) => write!(out, "the test `{name}` was skipped or did not run"),
+            Witness::Test(name) => {
+                write!(out, "the test `{}` was skipped or did not run", name.replace("->-", " > "))
+            }
             Witness::Command(name) => write!(out, "the command `{name}` never passed"),
             Witness::Assertion(name) => write!(out, "the assertion `{name}` was never evaluated"),
             Witness::Operation { f, key } => {

@@ -77,6 +77,10 @@ impl Ledger {
         entry.was_missed = true;
     }
 
+    pub fn count(&self, status: Status) -> u64 {
+        self.entries.iter().filter(|entry| entry.status == status).count() as u64
+    }
+
     /// About how many runs the entries with this status take.
     pub fn runs(&self, status: Status) -> u64 {
         let entries = self.entries.iter().filter(|entry| entry.status == status);

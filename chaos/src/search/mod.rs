@@ -12,6 +12,7 @@ mod generators;
 mod ledger;
 mod limits;
 mod listed;
+mod new_points;
 mod patterns;
 mod schedule;
 mod situation;
@@ -22,6 +23,8 @@ mod tests;
 pub(crate) use feedback::patterns_begun;
 pub use feedback::{Progress, RunResult, feedback};
 pub use generators::situations::{NAME as LIST, SWEEP, sweep_length};
+pub(crate) use new_points::NewPoints;
+pub use new_points::PointsBefore;
 pub(crate) use patterns::simulated as simulated_patterns;
 
 use crate::diagnostic::Diagnostic;
@@ -111,9 +114,14 @@ struct Running {
 impl Search {
     pub fn new(workload: &Workload, world: WorldKind, scope: Scope) -> Search {
         let mut state = State::new(workload, world, scope);
+        let schedule = Schedule(generators::open(&mut state));
+        Search::with(state, schedule)
+    }
+
+    fn with(state: State, schedule: Schedule) -> Search {
         Search {
-            schedule: Schedule(generators::open(&mut state)),
-            observes: world == WorldKind::Exact && !allowed::all(workload).is_empty(),
+            schedule,
+            observes: state.world == WorldKind::Exact && !allowed::all(&state.workload).is_empty(),
             state,
             running: BTreeMap::new(),
             folded: 0,

@@ -5,7 +5,7 @@ use super::failed::Failed;
 use super::{Deadline, Shrunk, Trials, reseeded};
 use crate::experiment::vary::{Fork, neighbour, reschedule};
 use crate::facts::Recorded;
-use crate::plan::{Plan, Size};
+use crate::plan::{Machine, Plan, Size};
 use crate::targets::Targets;
 use crate::world::{World, WorldKind};
 use chaos_node::Nanos;
@@ -284,6 +284,12 @@ impl<'a> Shrinker<'a> {
 
 /// The ways in which passes call [`Shrinker::consider`].
 impl Shrinker<'_> {
+    /// Replaces the plan by one that executes alike, and records what is known about it.
+    pub fn annotate(&mut self, plan: Plan) {
+        self.plan = plan;
+        (self.progress)(&self.plan, &self.failed.execution);
+    }
+
     pub fn first_of(&mut self, plans: &[Plan]) -> Option<usize> {
         self.consider(plans.len(), self.attempts, &|index| plans[index].clone())
     }
@@ -346,5 +352,6 @@ fn other_boot(plan: &Plan, number: usize) -> Plan {
 
 /// Equal for plans whose executions are equal in a deterministic world.
 fn identity(plan: &Plan) -> String {
-    format!("{} {:?} {:?}", plan.fingerprint(), plan.boot, plan.machine)
+    let machine = plan.machine.as_deref().map(|own| Machine { narrowed: false, ..own.clone() });
+    format!("{} {:?} {machine:?}", plan.fingerprint(), plan.boot)
 }

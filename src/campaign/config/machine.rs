@@ -111,7 +111,7 @@ impl MachineOptions {
         if machine == saved {
             plan
         } else {
-            plan.on(Machine { loops: None, minimal: false, ..machine })
+            plan.on(Machine { loops: None, narrowed: false, minimal: false, ..machine })
         }
     }
 

@@ -1,6 +1,7 @@
 //! What a campaign runs: its options, workloads and saved failures, and the plans that follow from them.
 
 mod boots;
+pub mod changes;
 pub mod machine;
 pub mod options;
 pub mod order;
@@ -11,6 +12,7 @@ pub mod saved;
 pub mod seed;
 pub mod shipped;
 pub mod source;
+pub mod sources;
 pub mod spec;
 pub mod verifying;
 pub mod workloads;

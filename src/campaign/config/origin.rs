@@ -70,6 +70,18 @@ pub fn enter_for(
     origin.map_or(Ok(()), |origin| go_to(origin, targets, &[], paths))
 }
 
+/// The commands of a target, and its Compose files.
+pub(super) fn commands(target: &TargetPlan) -> impl Iterator<Item = &String> {
+    let commands = target.server.iter().flat_map(|server| server.commands());
+    let projects = target.server.iter().filter_map(|server| server.compose.as_ref());
+    commands.chain(target.program.iter().flatten()).chain(projects.flat_map(|it| &it.files))
+}
+
+/// The parts of a command that may name a file.
+pub(super) fn words(command: &str) -> impl Iterator<Item = &str> {
+    command.split([' ', '\n', '=', ';', '"', '\''])
+}
+
 /// Goes to the origin if it has files of the targets' commands that are not here. So a project that was moved
 /// or copied runs its own files.
 fn go_to(
@@ -78,14 +90,8 @@ fn go_to(
     of_faults: &[&String],
     paths: &mut [&mut PathBuf],
 ) -> Result<(), Failure> {
-    let commands = targets.iter().flat_map(|target| {
-        let commands = target.server.iter().flat_map(|server| server.commands());
-        let projects = target.server.iter().filter_map(|server| server.compose.as_ref());
-        commands.chain(target.program.iter().flatten()).chain(projects.flat_map(|it| &it.files))
-    });
-    let words = commands
-        .chain(of_faults.iter().copied())
-        .flat_map(|command| command.split([' ', '\n', '=', ';', '"', '\'']));
+    let commands = targets.iter().flat_map(|target| commands(target));
+    let words = commands.chain(of_faults.iter().copied()).flat_map(|command| words(command));
     // Commands such as `npm start` name no file.
     let words = words.chain(["package.json", "Cargo.toml", "go.mod", "pyproject.toml", "Makefile"]);
     let known: Vec<&str> = words

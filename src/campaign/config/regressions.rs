@@ -3,6 +3,7 @@
 use super::options::CampaignOptions;
 use super::saved::SavedOptions;
 use super::shipped;
+use super::sources::Sources;
 use super::workloads::WorkloadText;
 use crate::campaign::failure::{Blame, Failure};
 use crate::output::print_error;
@@ -95,20 +96,8 @@ pub fn plan(saved: &Regression, workload: &Workload) -> Option<Plan> {
         return draw::saved_plan(workload, saved.seed, &saved.plan);
     };
     let (old, mut new) = (Plan::clone(&stored.0), draw::plan(workload, stored.0.seed));
-    let has_roles = new.target.server.as_ref().is_some_and(|it| !it.roles.is_empty());
-    let fits = (&old.target.name, &old.model, old.id(), old.version)
-        == (&new.target.name, &new.model, saved.seed, new.version)
-        && (!has_roles || old.nodes == new.nodes);
-    // Shrinking changes the seed, which would sample other options and another variant.
-    let mut options = old.target.options.clone();
-    if workload.variants.is_empty() {
-        let is_sampled = |name: &String| {
-            workload.choices.options.iter().any(|(it, values)| it == name && values.len() > 1)
-        };
-        options.0.extend(
-            workload.target.options.0.clone().into_iter().filter(|(name, _)| !is_sampled(name)),
-        );
-    } else {
+    let target = present_target(&old, &new, workload).filter(|_| old.id() == saved.seed)?;
+    if !workload.variants.is_empty() {
         new.timeouts = old.timeouts;
         new.checks = workload.checks.iter().copied().filter(|it| old.checks.contains(it)).collect();
     }
@@ -119,10 +108,11 @@ pub fn plan(saved: &Regression, workload: &Workload) -> Option<Plan> {
     {
         new.checks = new.checks.into_iter().map(Property::predecessor).collect();
     }
-    fits.then_some(Plan {
+    let only_test = old.only_test();
+    let mut plan = Plan {
         workload: new.workload,
         template: if new.target.has_test_command() { new.template } else { old.template },
-        target: TargetPlan { options, ..new.target },
+        target,
         baseline: Baseline {
             startup: new.baseline.startup,
             ends_at_violation: old.baseline.ends_at_violation && new.baseline.ends_at_violation,
@@ -146,7 +136,28 @@ pub fn plan(saved: &Regression, workload: &Workload) -> Option<Plan> {
         invariants: new.invariants,
         refusals: new.refusals,
         ..old
-    })
+    };
+    plan.select_test(only_test);
+    Some(plan)
+}
+
+/// The target of `new`, which is a plan of the present workload, for an old plan. None if that does not fit it.
+pub(super) fn present_target(old: &Plan, new: &Plan, workload: &Workload) -> Option<TargetPlan> {
+    let has_roles = new.target.server.as_ref().is_some_and(|it| !it.roles.is_empty());
+    let fits = (&old.target.name, &old.model, old.version)
+        == (&new.target.name, &new.model, new.version)
+        && (!has_roles || old.nodes == new.nodes);
+    // Shrinking changes the seed, which would sample other options and another variant.
+    let mut options = old.target.options.clone();
+    if workload.variants.is_empty() {
+        let is_sampled = |name: &String| {
+            workload.choices.options.iter().any(|(it, values)| it == name && values.len() > 1)
+        };
+        options.0.extend(
+            workload.target.options.0.clone().into_iter().filter(|(name, _)| !is_sampled(name)),
+        );
+    }
+    fits.then(|| TargetPlan { options, ..new.target.clone() })
 }
 
 /// The same for the run in which it was found, if that is stored too.
@@ -173,7 +184,7 @@ pub fn keep(
         commit: commit(path.parent().unwrap_or(Path::new("."))),
         kind: failure.kind.clone(),
         violation: failure.summary.clone(),
-        finding: Some(finding),
+        finding: Some(SavedFinding { sources: Sources::digest(&plan.target), ..finding }),
         stored: None,
         original: None,
     }
@@ -222,10 +233,15 @@ impl Sink for RegressionSink {
         let CampaignEvent::Ended(end) = event else { return Ok(()) };
         let mut found: BTreeMap<&Path, Vec<Regression>> = BTreeMap::new();
         for finding in end.findings() {
-            let Some(regression) = finding.regression(self.world, self.mutant.as_deref()) else {
+            let Some(mut regression) = finding.regression(self.world, self.mutant.as_deref())
+            else {
                 continue;
             };
             let read = |folder: &PathBuf| read_plan(&end.start.out.join(folder).join("plan.json"));
+            if let (Some(saved), Some(folder)) = (&mut regression.finding, &finding.example.folder)
+            {
+                saved.sources = Sources::digest(&read(folder)?.target);
+            }
             let regression =
                 match (finding.cause.and_then(|it| it.plan.as_deref()), &finding.example.folder) {
                     (Some(plan), Some(folder)) if plan.is_derived_script() => {

@@ -1,9 +1,11 @@
 //! All that is fixed before the first run of a campaign, and the plans and experiments that follow from it.
 
+use super::changes::NOTHING_CHANGED;
 use super::options::CampaignOptions;
 use super::order::{Order, Shard, Turn};
 use super::regressions;
 use super::source::Source;
+use super::sources::Sources;
 use super::verifying::{NewRuns, Surroundings, use_programs};
 use crate::record::{CampaignStart, RunRecord};
 use crate::report::folder::read_plan;
@@ -16,6 +18,7 @@ use chaos::workload::{Workload, draw};
 use chaos::world::World;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
+use std::time::SystemTime;
 
 /// The new runs that a regression adds to its campaign if it passes.
 const REGRESSION_SEEDS: u64 = 3;
@@ -31,6 +34,8 @@ pub struct Spec {
     pub sharers: BTreeMap<usize, u64>,
     /// Empty without `--verify`.
     pub surroundings: Surroundings,
+    /// The programs under test were built before this time.
+    pub began: SystemTime,
 }
 
 impl Spec {
@@ -90,6 +95,8 @@ impl Spec {
                 new_runs: Vec::new(),
                 earlier: self.surroundings.earlier.clone(),
                 effort: Effort::REQUESTED,
+                points: self.surroundings.points.clone(),
+                objection: self.surroundings.objection.clone(),
             };
             return Some((finding.title.clone(), claim));
         };
@@ -125,7 +132,21 @@ impl Spec {
         };
         let new_runs = (0..REGRESSION_SEEDS).map(new_run).collect();
         let earlier = Verification::default();
-        Some((title, Claim { signature, before, witnesses, originals, new_runs, earlier, effort }))
+        let found_in = saved.finding.as_ref().and_then(|found| found.sources.clone());
+        let is_unchanged = found_in.is_some() && found_in == Sources::digest(&workload.target);
+        let (points, objection) = (None, is_unchanged.then(|| NOTHING_CHANGED.to_owned()));
+        let claim = Claim {
+            signature,
+            before,
+            witnesses,
+            originals,
+            new_runs,
+            earlier,
+            effort,
+            points,
+            objection,
+        };
+        Some((title, claim))
     }
 
     /// The plan that a run had, unless it could not be stored. A resumed campaign may have runs of a release that chose other boots.

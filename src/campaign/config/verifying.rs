@@ -1,15 +1,19 @@
-//! What a verification tries after the counterexample, and the findings that do not count meanwhile.
+//! What a verification takes from the present workload, and what it tries after the counterexample.
 
 use super::options::{CampaignOptions, WorldOptions};
 use super::saved::SavedOptions;
 use super::workloads::WorkloadText;
-use crate::campaign::failure::Failure;
+use super::{regressions, shipped};
+use crate::campaign::failure::{Blame, Failure};
 use crate::platform;
 use crate::record::SavedFinding;
-use crate::report::folder::read_plan;
+use crate::report::folder::{read_plan, read_without_messages};
 use crate::report::start_of;
+use anyhow::{Context, anyhow};
+use chaos::diagnostic::Diagnostic;
 use chaos::experiment::growth;
-use chaos::experiment::verification::Verification;
+use chaos::experiment::verification::{PointsBefore, Verification};
+use chaos::facts::machine_log::MachineLog;
 use chaos::faults::{Fault, Source, kill};
 use chaos::finding::Id;
 use chaos::finding::needs::is_needed;
@@ -17,9 +21,10 @@ use chaos::plan::Plan;
 use chaos::plan::rounds::MIN_REPETITIONS;
 use chaos::search;
 use chaos::targets::Targets;
-use chaos::workload::Workload;
+use chaos::workload::{Workload, draw};
 use chaos::world::WorldKind;
-use std::collections::BTreeMap;
+use serde_json::{Map, Value};
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 /// What `chaos replay --verify` finds in the campaign around a counterexample.
@@ -32,6 +37,112 @@ pub struct Surroundings {
     pub earlier: Verification,
     /// What the workload file accepts now, except for the finding itself.
     pub accepted: BTreeMap<Id, String>,
+    /// Says what it does not take from the present workload.
+    pub remark: Option<Diagnostic>,
+    pub points: Option<PointsBefore>,
+    /// See [`Changes::objection`](super::changes::Changes::objection).
+    pub objection: Option<String>,
+}
+
+/// The workload of a counterexample's campaign, with the `target` and the `accept` that its file has now. All other keys
+/// stay as they were stored, because a weaker workload is no fix.
+struct Merged {
+    /// The campaign's description, with only this workload.
+    saved: SavedOptions,
+    has_new_target: bool,
+    accepted: BTreeMap<Id, String>,
+    remark: Option<Diagnostic>,
+}
+
+impl Merged {
+    /// None if the folder is not in a campaign.
+    fn around(folder: &Path, plan: &Plan, targets: &Targets) -> Result<Option<Merged>, Failure> {
+        let folder = folder.canonicalize().unwrap_or_default();
+        let Some(saved) = folder.ancestors().find_map(|above| description(above, &plan.workload))
+        else {
+            return Ok(None);
+        };
+        let mut merged =
+            Merged { saved, has_new_target: false, accepted: BTreeMap::new(), remark: None };
+        let file = merged.saved.workloads[0].file.clone();
+        let detail = if file.is_file() {
+            let ignored = merged.update(WorkloadText::read(file.clone())?, targets)?;
+            (!ignored.is_empty()).then(|| {
+                let (file, keys) = (file.display(), ignored.join("`, `"));
+                format!("{file} has another `{keys}` now, but the verification uses the stored one")
+            })
+        } else {
+            (shipped::text(&file).is_none() && !plan.target.is_test()).then(|| {
+                format!(
+                    "{} was not found, so the verification uses its stored `target`",
+                    file.display()
+                )
+            })
+        };
+        merged.remark = detail.map(|detail| Diagnostic::StoredWorkload { detail });
+        Ok(Some(merged))
+    }
+
+    /// Returns the other keys that differ.
+    fn update(
+        &mut self,
+        mut present: WorkloadText,
+        targets: &Targets,
+    ) -> Result<Vec<String>, Failure> {
+        let CampaignOptions { mutant, node_args, .. } = &self.saved.options;
+        present.apply(&self.saved.options)?;
+        self.accepted = present.load(mutant.as_deref(), node_args, targets)?.accepted;
+        let text = &mut self.saved.workloads[0];
+        let keys = |text: &WorkloadText| {
+            let keys = serde_saphyr::from_str::<Map<String, Value>>(&text.text);
+            keys.with_context(|| text.file.display().to_string()).usage()
+        };
+        let (mut stored, present) = (keys(text)?, keys(&present)?);
+        let names = stored.keys().chain(present.keys());
+        let mut changed: BTreeSet<_> =
+            names.filter(|key| stored.get(*key) != present.get(*key)).cloned().collect();
+        changed.remove("accept");
+        self.has_new_target = changed.remove("target");
+        if self.has_new_target {
+            stored.insert("target".to_owned(), present["target"].clone());
+            (text.text, text.project) = (format!("{}\n", Value::Object(stored)), None);
+        }
+        Ok(Vec::from_iter(changed))
+    }
+
+    fn load(&self, targets: &Targets) -> Result<Workload, Failure> {
+        let CampaignOptions { mutant, node_args, .. } = &self.saved.options;
+        self.saved.workloads[0].load(mutant.as_deref(), node_args, targets)
+    }
+}
+
+/// Gives the counterexample in this folder the `target` that its workload has now.
+pub fn with_present_target(
+    mut plan: Plan,
+    folder: &Path,
+    targets: &Targets,
+) -> Result<Plan, Failure> {
+    let merged = Merged::around(folder, &plan, targets)?;
+    let Some(merged) = merged.filter(|merged| merged.has_new_target) else { return Ok(plan) };
+    let unfit = |why: &str| {
+        let file = merged.saved.workloads[0].file.display();
+        Failure::Usage(anyhow!(
+            "{file}: the counterexample does not fit the present `target`: {why}. Run a new campaign instead"
+        ))
+    };
+    let workload = merged
+        .load(targets)
+        .map_err(|(Failure::Usage(why) | Failure::Unavailable(why))| unfit(&why.to_string()))?;
+    let new = draw::plan(&workload, plan.seed);
+    plan.target = regressions::present_target(&plan, &new, &workload)
+        .ok_or_else(|| unfit("it has another system, API or number of nodes"))?;
+    if plan.target.has_test_command() {
+        let only_test = plan.only_test();
+        plan.template = new.template;
+        plan.select_test(only_test);
+    }
+    plan.check(targets).map_err(|why| unfit(&why))?;
+    Ok(plan)
 }
 
 /// The search of the campaign that found the failure, with only the faults that it needs.
@@ -72,23 +183,16 @@ impl Surroundings {
             originals: originals(&folder, plan, &options.world),
             ..Surroundings::default()
         };
-        if let Some(mut saved) =
-            folder.ancestors().find_map(|folder| description(folder, &plan.workload))
-        {
-            let CampaignOptions { mutant, node_args, .. } = &saved.options;
-            let load = |text: &WorkloadText| text.load(mutant.as_deref(), node_args, targets);
-            let text = &mut saved.workloads[0];
-            if text.file.is_file() {
-                let mut current = WorkloadText::read(text.file.clone())?;
-                current.apply(&saved.options)?;
-                found.accepted = load(&current)?.accepted;
-                found.accepted.retain(|id, _| !id.covers(&finding.id) && !finding.id.covers(id));
-            }
-            // New runs come from the stored text, because a weaker workload is no fix.
-            text.pinned = plan.target.server.as_ref().and_then(|server| server.pinned.clone());
-            let mut workload = load(text)?;
+        if let Some(mut merged) = Merged::around(&folder, plan, targets)? {
+            merged.saved.workloads[0].pinned =
+                plan.target.server.as_ref().and_then(|server| server.pinned.clone());
+            let mut workload = merged.load(targets)?;
+            let mut saved = merged.saved;
+            (found.accepted, found.remark) = (merged.accepted, merged.remark);
+            found.accepted.retain(|id, _| !id.covers(&finding.id) && !finding.id.covers(id));
             platform::complete(&mut workload, &options.world, &options.out)?;
             keep_needed_faults(&mut workload, &finding.id);
+            found.points = options.world.exact.then(|| points_before(&folder, &workload));
             saved.options.world =
                 WorldOptions { machine: saved.options.world.machine, ..options.world.clone() };
             let needs_list = needs_list(plan, &found.originals);
@@ -105,6 +209,8 @@ impl Surroundings {
         }
         for original in &mut found.originals {
             use_programs(plan, original);
+            original.target.mutant.clone_from(&plan.target.mutant);
+            original.target.options.clone_from(&plan.target.options);
         }
         found.originals.extend(found.originals.last().and_then(growth::larger));
         found.originals.retain(|other| {
@@ -129,9 +235,18 @@ pub(super) fn use_programs(present: &Plan, plan: &mut Plan) {
     plan.target.server.clone_from(&present.target.server);
     plan.target.program.clone_from(&present.target.program);
     plan.baseline.startup = present.baseline.startup;
-    if present.target.is_test() {
+    if present.target.has_test_command() {
+        let only_test = plan.only_test();
         plan.template.clone_from(&present.template);
+        plan.select_test(only_test);
     }
+}
+
+/// The I/O points of a counterexample, and of the run that was shrunk to it.
+fn points_before(folder: &Path, workload: &Workload) -> PointsBefore {
+    let runs = folder.ancestors().take(2).filter_map(|run| read_without_messages(run).ok());
+    let reached = runs.flat_map(|run| MachineLog::of(&run.execution).points).collect();
+    PointsBefore { workload: workload.clone(), reached }
 }
 
 /// The description of the campaign in this folder, with only this workload. A verification passes on that of its campaign.

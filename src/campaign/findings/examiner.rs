@@ -107,6 +107,7 @@ impl Examiner<'_> {
             let mut causes = failures.iter().filter(|failure| failure.follows.is_none());
             let is_unknown = |failure: &&Failure| {
                 !failure.id.is_covered_by(&context.accepted)
+                    && !run.failures.iter().any(|own| own.signature().is_sibling(failure))
                     && !results.so_far().has_symptom(&run.workload, &failure.id)
             };
             causes.find(is_unknown).map(|failure| failure.id.clone())

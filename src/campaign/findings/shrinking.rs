@@ -5,6 +5,7 @@ use super::elsewhere;
 use super::examiner::Examiner;
 use super::recalled::Interrupted;
 use super::subject::Subject;
+use crate::campaign::config::sources::Sources;
 use crate::campaign::store::results::Results;
 use crate::campaign::worlds::trials::TrialWorld;
 use crate::record::{CampaignEvent, Finding, ShrunkRun, State};
@@ -16,7 +17,7 @@ use chaos::facts::Recorded;
 use chaos::finding::Case;
 use chaos::plan::{Plan, Size};
 use chaos::shrink::{self, Deadline, Shrunk, Trials};
-use chaos::story::machine::explanation;
+use chaos::story::machine::{explanation, narrowed_dimensions};
 use chaos::workload::steps_of;
 use chaos::world::{World, WorldKind};
 use chaos_checker::Budget;
@@ -80,7 +81,18 @@ impl Examiner<'_> {
             announce(subject, None, results);
         }
         let shared = Mutex::new(&mut *results);
-        let progress = &mut |plan: &Plan| announce(subject, Some(plan), &mut lock(&shared));
+        let mut needs = None;
+        let progress = &mut |plan: &Plan| {
+            if !plan.target.is_test() {
+                return announce(subject, Some(plan), &mut lock(&shared));
+            }
+            let now = plan.machine.as_deref().and_then(narrowed_dimensions);
+            if let Some(text) = now.as_ref().filter(|_| now != needs) {
+                let (run, needs) = (Box::new(subject.run.clone()), text.clone());
+                lock(&shared).emit(&CampaignEvent::Narrowed { run, needs });
+            }
+            needs = now;
+        };
         let found = shrink::shrink_to(
             start,
             &self.goal(subject),
@@ -153,7 +165,11 @@ impl Examiner<'_> {
             let measured = there.measure(&subject, small, original, results);
             let reproducer =
                 Reproducer { finding: subject.saved(&measured), plan: measured.plan.clone() };
-            unsaved = unsaved.or(reproducer.write(&self.spec.start.out.join(folder)).err());
+            let folder = self.spec.start.out.join(folder);
+            let sources = Sources::scan(&measured.plan.target, targets, Some(self.spec.began));
+            unsaved = unsaved
+                .or(reproducer.write(&folder).err())
+                .or(sources.and_then(|sources| sources.write(&folder).err()));
             (shrunk.rate, shrunk.rejected_rate) = (measured.rate, measured.rejected);
             if shrunk.rate.is_some() {
                 results.emit(&CampaignEvent::Shrunk(Box::new(shrunk.clone())));

@@ -46,6 +46,7 @@ impl Subject {
             before: measured.rate,
             witnesses: measured.witnesses.clone(),
             needs_proof: matches!(self.signature, Signature::Symptom { needs_proof: true, .. }),
+            sources: None,
         }
     }
 

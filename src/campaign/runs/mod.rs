@@ -362,6 +362,8 @@ impl Runs<'_> {
                 execution,
                 self.trials.stop,
                 &|status, time| {
+                    let status =
+                        if plan.target.is_test() { status.of_test_command() } else { status };
                     lock(&self.results).emit(&CampaignEvent::IsAt {
                         seed: Some(plan.id()),
                         status,

@@ -34,7 +34,8 @@ impl<'a> TrialWorld<'a> {
         }
     }
 
-    fn show_status(&self, status: RunStatus, time: Nanos) {
+    fn show_status(&self, plan: &Plan, status: RunStatus, time: Nanos) {
+        let status = if plan.target.is_test() { status.of_test_command() } else { status };
         self.show(&CampaignEvent::IsAt { seed: None, status, time });
     }
 }
@@ -61,7 +62,7 @@ impl World for TrialWorld<'_> {
     }
 
     fn boot_work(&self, plan: &Plan, stop: &dyn Fn() -> bool) -> Option<u64> {
-        self.world.boot_shown(plan, stop, &|status, time| self.show_status(status, time))
+        self.world.boot_shown(plan, stop, &|status, time| self.show_status(plan, status, time))
     }
 
     fn execute(&self, batch: &dyn Batch) {
@@ -73,7 +74,9 @@ impl World for TrialWorld<'_> {
     }
 
     fn record_unless(&self, plan: &Plan, execution: Recorded, stop: &dyn Fn() -> bool) -> Recorded {
-        self.record_shown(plan, execution, stop, &|status, time| self.show_status(status, time))
+        self.record_shown(plan, execution, stop, &|status, time| {
+            self.show_status(plan, status, time)
+        })
     }
 
     fn record_shown(
@@ -118,7 +121,7 @@ impl Batch for TrialBatch<'_> {
 
     fn is_at(&self, number: usize, plan: &Plan, status: RunStatus, time: Nanos) {
         match self.world.show {
-            Some(_) => self.world.show_status(status, time),
+            Some(_) => self.world.show_status(plan, status, time),
             None => self.batch.is_at(number, plan, status, time),
         }
     }

@@ -9,6 +9,7 @@ mod replay;
 mod saved_build;
 mod shell;
 mod test;
+mod verify;
 mod why;
 
 use super::args::Command;

@@ -33,7 +33,7 @@ pub(super) fn replay(mut args: ReplayArgs, targets: &Targets) -> Result<ExitCode
     let mut plan = replay::plan(&args, targets)?;
     if args.verify {
         args.rebuild |= plan.target.has_containers();
-        super::test::rebuild(&mut plan)?;
+        super::test::rebuild(&mut plan, args.build_command.as_deref())?;
     }
     pin(&mut plan, &args)?;
     require_same_code(&args, &plan, targets)?;
@@ -44,7 +44,11 @@ pub(super) fn replay(mut args: ReplayArgs, targets: &Targets) -> Result<ExitCode
     {
         args.out = hidden.into();
     }
-    let saved = saved_exact_run(&args).filter(|_| !args.rebuild && !args.verify);
+    if args.verify {
+        set_variables(&mut plan, &args.env)?;
+        return super::verify::verify(plan, args, targets);
+    }
+    let saved = saved_exact_run(&args).filter(|_| !args.rebuild);
     let mut changes = args.rebuild.then(|| vec!["the images were built again".to_owned()]);
     if let Some(exact) = saved.as_ref().and_then(|saved| saved.execution.exact.as_ref()) {
         let world = needs(&args, &plan).exact(targets)?;
@@ -159,7 +163,7 @@ pub(super) fn restore_environment(what: &Path, world: &WorldOptions) {
     }
 }
 
-fn saved_exact_run(args: &ReplayArgs) -> Option<SavedRun> {
+pub(super) fn saved_exact_run(args: &ReplayArgs) -> Option<SavedRun> {
     (args.world.exact && args.what.is_dir()).then(|| read_without_messages(&args.what).ok())?
 }
 
@@ -205,7 +209,7 @@ fn name_new_files(saved: &SavedRun, end: &CampaignEnd) {
     }
 }
 
-fn needs<'a>(args: &'a ReplayArgs, plan: &'a Plan) -> WorldNeeds<'a> {
+pub(super) fn needs<'a>(args: &'a ReplayArgs, plan: &'a Plan) -> WorldNeeds<'a> {
     WorldNeeds {
         coverage: None,
         options: &args.world,

@@ -1,7 +1,7 @@
 //! The findings in the summary of a campaign: new, accepted and fixed.
 
 use super::summary::{SHOWN, WIDTH, shown};
-use crate::record::{CampaignEnd, Finding, Fixed, State};
+use crate::record::{CampaignEnd, Finding, FixVerdict, Fixed, State};
 use crate::report::words;
 use chaos::text::{self, Paint};
 use std::fmt::Write;
@@ -54,27 +54,37 @@ pub(super) fn findings(out: &mut String, end: &CampaignEnd, paint: Paint) {
         let _ =
             writeln!(out, "\nand {}", words::count((entries.len() - SHOWN) as u64, "more finding"));
     }
+    if end.start.verifies.is_some() {
+        return verdict(out, end, paint);
+    }
     for Fixed { finding, verification, .. } in end.fixed() {
         let _ = writeln!(out, "\n{}   {verification}", paint.good("✓ fixed"));
         say(out, &finding.title);
         say(out, &verification.scope());
     }
-    if let Some((_, verification)) = end.verified().filter(|(_, it)| !it.is_fixed())
-        && end.missed().is_none()
-    {
-        let label = if verification.has_failed() { "✗ not fixed" } else { "✗ not verified" };
-        // Schedules that passed would read like a success.
-        let _ = match verification.now.failed {
-            0 if verification.unfinished && verification.is_promising() => {
-                writeln!(out, "\n{}", paint.doubtful("not verified yet: nothing has failed so far"))
-            }
-            0 => writeln!(out, "\n{}", paint.bad(label)),
-            _ => writeln!(out, "\n{}   {verification}", paint.bad(label)),
-        };
-        say(out, &verification.scope());
-    } else if end.start.verifies.is_some() && end.verified().is_none() && !entries.is_empty() {
-        let _ = writeln!(out, "\n{}   its own schedule still fails", paint.bad("✗ not fixed"));
-    }
+}
+
+/// That of `chaos replay --verify`.
+fn verdict(out: &mut String, end: &CampaignEnd, paint: Paint) {
+    let (Some(finding), Some(verdict)) = (&end.start.verifies, end.fix_verdict()) else { return };
+    let counts = end.runs.verification.as_ref();
+    let is_interrupted = counts.is_none_or(|counts| counts.is_promising()) && end.interrupted;
+    let label = match verdict {
+        FixVerdict::Fixed => paint.good("✓ fixed"),
+        FixVerdict::NotFixed => paint.bad("✗ not fixed"),
+        FixVerdict::NotVerified if is_interrupted => {
+            paint.doubtful("not verified yet: nothing has failed so far")
+        }
+        FixVerdict::NotVerified => paint.bad("✗ not verified"),
+    };
+    // Without a fix, schedules that passed would read like a success.
+    let _ = match counts.filter(|counts| verdict == FixVerdict::Fixed || counts.now.failed > 0) {
+        Some(counts) => writeln!(out, "\n{label}   {counts}"),
+        None => writeln!(out, "\n{label}"),
+    };
+    say(out, &finding.title);
+    say(out, &end.fix_evidence().unwrap_or_default());
+    say(out, &words::changes(&end.start));
 }
 
 /// `TestRace failed`, for a finding of `chaos test`.

@@ -50,6 +50,8 @@ pub struct Terminal {
     failed: u64,
     /// Whether each finding takes so long that its commands should not wait for the summary.
     is_slow: bool,
+    /// Whether all workloads are test commands, which have no operations, faults or nodes.
+    is_test: bool,
     /// Whether the user knows that clients slow the campaign down.
     has_named_cost: bool,
     /// The failure whose fix `--verify` tests, until a run has failed.
@@ -99,6 +101,7 @@ impl Terminal {
             out,
             failed,
             is_slow,
+            is_test: false,
             has_named_cost: false,
             verifies: None,
             shown,
@@ -116,12 +119,16 @@ impl Terminal {
         let faults = start.workloads.iter().flat_map(|workload| &workload.faults);
         let faults: BTreeSet<&str> = faults.map(String::as_str).collect();
         let faults = faults.into_iter().collect::<Vec<_>>().join(", ");
-        if !start.workloads.iter().all(|workload| workload.test) {
+        self.is_test = start.workloads.iter().all(|workload| workload.test);
+        if !self.is_test {
             let faults = if faults.is_empty() { "none".into() } else { text::one_line(&faults) };
             self.say(&format!("faults: {faults}"))?;
         }
         for version in &start.versions {
             self.say(&format!("under test: {}", text::one_line(version)))?;
+        }
+        if start.verifies.is_some() {
+            self.say(&words::changes(start))?;
         }
         if start.verifies.as_ref().is_some_and(|finding| finding.before.is_none()) {
             self.say(
@@ -196,7 +203,12 @@ impl Terminal {
         let replay = text::one_line(&shrunk.replay);
         match shrunk.rate {
             _ if !self.is_slow => Ok(()),
-            None => self.say(&format!("its counterexample: {replay}")),
+            None => {
+                for line in shrunk.cause.iter().filter(|_| shrunk.is_test) {
+                    self.say(&text::one_line(line))?;
+                }
+                self.say(&format!("its counterexample: {replay}"))
+            }
             Some(_) => self.say(&format!("after a fix: {replay} --verify")),
         }
     }
@@ -217,9 +229,9 @@ impl Terminal {
         // Further trials may take long, and cannot change this.
         let open = run.failures.iter().filter(|failure| !failure.is_accepted);
         if let Some(signature) = self.verifies.take_if(|_| open.clone().next().is_some()) {
-            self.say(match open.clone().any(|failure| signature.matches(failure)) {
-                true => "not fixed: that is the same failure",
-                false => "not verified: that is another failure",
+            self.say(match open.clone().any(|failure| signature.recurs_in(failure)) {
+                true => "that is the same failure",
+                false => "that is another failure",
             })?;
         }
         Ok(())
@@ -296,13 +308,14 @@ impl Sink for Terminal {
                     words::span(*time)
                 ))?;
             }
+            CampaignEvent::Examining(_) if self.is_test => {}
             CampaignEvent::Examining(run) => self.repeating(run, "with fewer faults"),
             CampaignEvent::Measuring(run) => self.repeating(run, "under other schedules"),
             CampaignEvent::Verifying { title, schedules, trials, done } => {
                 self.progress.verifying(*done, *trials, self.began.elapsed());
                 let title = text::one_line(title);
                 self.say(&format!(
-                    "the counterexample passes now; trying {schedules} other schedules for: {title}"
+                    "the counterexample no longer shows the failure; trying {schedules} other schedules for: {title}"
                 ))?;
             }
             CampaignEvent::Verified(Milestone::Trial) => self.progress.verification_advanced(),
@@ -316,6 +329,15 @@ impl Sink for Terminal {
             CampaignEvent::Controlling { workload, seed } => {
                 let run = words::run(workload, *seed, self.progress.several().is_some());
                 self.progress.follow_up(format!("repeating {run} without faults, as a control"));
+            }
+            CampaignEvent::Narrowed { run, needs } => {
+                let run = words::recorded(run, self.progress.several().is_some());
+                self.say(&format!("the failure of {run} {needs}"))?;
+            }
+            CampaignEvent::Shrinking { run, .. } if self.is_test => {
+                let run = words::recorded(run, self.progress.several().is_some());
+                self.progress.follow_up(format!("looking for the cause of {run}"));
+                self.say(&format!("looking for the cause of {run}"))?;
             }
             CampaignEvent::Shrinking { run, size } => {
                 let run = words::recorded(run, self.progress.several().is_some());

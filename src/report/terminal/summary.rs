@@ -5,8 +5,8 @@ use super::findings::findings;
 use super::passed;
 use crate::campaign::quoted;
 use crate::record::{
-    CampaignEnd, Expectation, FaultCounts, NotReproduced, OperationCounts, Recurrence, RunRecord,
-    Spans, Status, Tally, TotalCosts, WorkloadStart,
+    CampaignEnd, Expectation, FaultCounts, FixVerdict, NotReproduced, OperationCounts, Recurrence,
+    RunRecord, Spans, Status, Tally, TotalCosts, WorkloadStart,
 };
 use crate::report::{checks, recoveries, search, words};
 use chaos::check::{Property, ViolationKind};
@@ -296,17 +296,17 @@ fn readable(kind: &ViolationKind) -> String {
 /// What became of a saved failure, unless it reproduced.
 fn reproduction(out: &mut String, end: &CampaignEnd, paint: Paint) {
     // A verification says that itself.
-    if let Some(kind) = end.differs()
-        && end.verified().is_none()
-    {
+    if end.start.verifies.is_some() {
+        return;
+    }
+    if let Some(kind) = end.differs() {
         let kind = readable(kind);
         let text =
             format!("the failure above is not the saved one, which was of the kind `{kind}`");
         let _ = writeln!(out, "\n{}", paint.doubtful(&text::one_line(&text)));
     }
     let Some(NotReproduced { kind, why, retry }) = end.missed() else { return };
-    let id = end.start.verifies.as_ref().map(|finding| finding.id.to_string());
-    let text = format!("the saved failure did not reproduce: {}", id.unwrap_or(readable(kind)));
+    let text = format!("the saved failure did not reproduce: {}", readable(kind));
     let _ = writeln!(out, "\n{}", paint.doubtful(&text::one_line(&text)));
     for line in text::wrapped(&text::one_line(&why), WIDTH - 2) {
         let _ = writeln!(out, "  {line}");
@@ -421,7 +421,7 @@ pub(super) fn shown(path: &Path) -> String {
 fn executions(runs: u64, end: &CampaignEnd, time: &str, paint: Paint) -> String {
     let verification = end.verified().map(|(_, verification)| verification);
     let executions = words::count(runs + verification.map_or(0, Verification::trials), "execution");
-    match verification.is_some_and(Verification::is_fixed) {
+    match end.fix_verdict() == Some(FixVerdict::Fixed) {
         true => paint.good(&format!("✓ {executions} passed {time}")),
         false => format!("the verification ended after {executions}, {time}"),
     }

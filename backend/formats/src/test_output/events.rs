@@ -26,6 +26,10 @@ pub(super) enum TestEvent {
     StoppedEarly,
     /// The following results and messages are of tests in this scope.
     Entered(Scope),
+    /// The following tests are those of this package of Go, or test program of Rust.
+    PackageBegan(String),
+    /// The test program that has just exited was that of this package. `go test` names it only then.
+    PackageEnded(String),
     Started(String),
     /// A test no longer runs, and has no result.
     Paused(String),

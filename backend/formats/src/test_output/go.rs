@@ -54,11 +54,22 @@ pub(super) struct Go {
 #[serde(rename_all = "PascalCase")]
 struct Event {
     action: String,
+    package: Option<String>,
     test: Option<String>,
     #[serde(default)]
     output: String,
     #[serde(default)]
     elapsed: f64,
+}
+
+fn is_json(line: &str) -> bool {
+    line.starts_with("{\"Time\":") || line.starts_with("{\"Action\":")
+}
+
+/// The line of output that an event of `go test -json` has.
+pub(super) fn output_in(line: &str) -> Option<String> {
+    let event: Event = is_json(line).then(|| serde_json::from_str(line).ok())??;
+    Some(event.output.trim_end().to_owned())
 }
 
 fn top(name: &str) -> &str {
@@ -71,8 +82,7 @@ fn is_test(name: &str) -> bool {
 
 impl Reader for Go {
     fn line(&mut self, line: &str, known: &Results, events: &mut Vec<TestEvent>) -> Option<()> {
-        if !known.is_open() && (line.starts_with("{\"Time\":") || line.starts_with("{\"Action\":"))
-        {
+        if !known.is_open() && is_json(line) {
             return self.json(line, known, events);
         }
         let control = match line.rsplit_once(FRAME) {
@@ -89,7 +99,9 @@ impl Reader for Go {
 
 impl Go {
     fn json(&mut self, line: &str, known: &Results, events: &mut Vec<TestEvent>) -> Option<()> {
-        let Event { action, test, output, elapsed } = serde_json::from_str(line).ok()?;
+        let Event { action, package: name, test, output, elapsed } =
+            serde_json::from_str(line).ok()?;
+        events.extend(name.map(TestEvent::PackageBegan));
         let Some(test) = test else {
             self.exit(output.trim_end(), events);
             return package(output.trim_end(), false, events);
@@ -329,6 +341,7 @@ fn package(line: &str, is_quiet: bool, events: &mut Vec<TestEvent>) -> Option<()
     if is_quiet && has_tests {
         events.push(TestEvent::Implied(Evidence::Ambiguous));
     }
+    events.push(TestEvent::PackageEnded(name.to_owned()));
     events.push(TestEvent::END);
     Some(())
 }

@@ -21,7 +21,9 @@ mod newman;
 mod nextest;
 mod node;
 mod notices;
+mod packages;
 mod pytest;
+mod races;
 mod reporter;
 mod results;
 mod scope;
@@ -33,6 +35,7 @@ mod vitest;
 mod words;
 
 pub use go::without_framing;
+pub use packages::{PACKAGE_HEADING, target};
 pub use results::Unfinished;
 
 use chaos_node::Nanos;
@@ -93,6 +96,13 @@ impl Text {
     }
 }
 
+/// The test that began last, of those that still run.
+fn latest(texts: &[Text]) -> Option<races::Suspect> {
+    texts.iter().enumerate().find_map(|(text, Text { results, .. })| {
+        Some(races::Suspect { text, program: results.program(), name: results.latest()?.clone() })
+    })
+}
+
 /// Reads the output of one command, line by line.
 pub struct TestScanner {
     texts: Vec<Text>,
@@ -105,6 +115,8 @@ pub struct TestScanner {
     /// If the user has named the reports, what to say while they have no test.
     missing_reports: Option<String>,
     crashes: CrashScanner,
+    races: races::Races,
+    packages: packages::Packages,
     fail_fast: fail_fast::FailFast,
     /// Whether a timeout or a signal ended the command.
     is_killed: bool,
@@ -150,6 +162,8 @@ impl Default for TestScanner {
             ctest: notices::Ctest::Absent,
             missing_reports: None,
             crashes,
+            races: races::Races::default(),
+            packages: packages::Packages::default(),
             fail_fast: fail_fast::FailFast::default(),
             is_killed: false,
         }
@@ -165,13 +179,22 @@ impl TestScanner {
         TestScanner { missing_reports: Some(missing), ..TestScanner::default() }
     }
 
-    /// Returns a result that nothing later can change. [`TestScanner::remaining`] has the others.
-    pub fn line(&mut self, line: &str) -> Option<TestResult> {
+    /// Reads a line of the command's output.
+    pub fn line(&mut self, line: &str) {
         // It follows pytest's progress in the same line.
         let start = line.find("Fatal Python error: ").unwrap_or(0);
         self.crashes.line(Nanos::ZERO, line[start..].trim_end(), || false);
         let line = &*without_colours(line);
         let owner = self.texts.iter().position(|it| it.results.is_open());
+        self.races.line(go::output_in(line).as_deref().unwrap_or(line), || latest(&self.texts));
+        if let Some(package) = self.packages.line(line, owner.is_some()) {
+            for text in &mut self.texts {
+                if matches!(text.runner, Runner::Go | Runner::Libtest) {
+                    text.results.fold([TestEvent::PackageBegan(package.clone())]);
+                }
+            }
+            return;
+        }
         if owner.is_none() {
             self.notices.fold(notices::read(line));
             self.fail_fast.line(line);
@@ -180,17 +203,38 @@ impl TestScanner {
         if !line.trim().is_empty() {
             self.ending = notices::ending(line.trim_end());
         }
-        for Text { runner, reader, results } in &mut self.texts[owner.unwrap_or(0)..] {
+        for Text { reader, results, .. } in &mut self.texts[owner.unwrap_or(0)..] {
             let mut events = Vec::new();
             reader.line(line, results, &mut events);
             results.fold(events);
             if owner.is_some() || results.is_open() {
-                // These neither retry a test nor write a file.
-                let is_final = matches!(runner, Runner::Go | Runner::Libtest);
-                return (is_final && self.missing_reports.is_none()).then(|| results.take())?;
+                return;
             }
         }
-        None
+    }
+
+    /// The test that runs now, if the output shows that.
+    pub fn running(&self) -> Option<String> {
+        latest(&self.texts).map(|test| test.name)
+    }
+
+    /// At the end of the output, fails each test during which a data race was reported, unless the workload allows that.
+    /// Returns the message of the first race.
+    pub fn fail_for_races(&mut self, setting: &LoggedCrashes) -> Option<String> {
+        let allowed = setting.allowed().unwrap_or_default();
+        let is_allowed = |line: &String| allowed.iter().any(|pattern| pattern.is_match(line));
+        let mut first = None;
+        for race in &self.races.all {
+            if !setting.fail() || race.lines.iter().any(is_allowed) {
+                continue;
+            }
+            let message = race.message();
+            if let Some(races::Suspect { text, program, name }) = &race.test {
+                self.texts[*text].results.fail_for_race(name, *program, &message);
+            }
+            first.get_or_insert(message);
+        }
+        first
     }
 
     /// Reads the command line, or flags from the environment.
@@ -292,9 +336,9 @@ LARGEST_REPORT >> 20
             || self.with_unreadable().any(Results::stopped_early)
     }
 
-    /// The results that [`TestScanner::line`] has not returned.
-    pub fn remaining(&self) -> Vec<TestResult> {
-        self.sources().flat_map(Results::remaining).collect()
+    /// At the end of the output. A later line can change the name of a test, or its result.
+    pub fn results(&self) -> Vec<TestResult> {
+        self.sources().flat_map(Results::all).collect()
     }
 
     fn failure(&self) -> Option<&Case> {

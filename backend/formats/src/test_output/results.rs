@@ -21,10 +21,12 @@ const MOST_UNNAMED: usize = 10_000;
 pub(super) struct Case {
     pub(super) result: TestResult,
     pub(super) message: Option<String>,
+    /// Its name without a scope.
+    plain_name: String,
     /// The number of the test program.
     program: usize,
-    /// The source lines at which tests of this name failed in earlier programs. Those of Go and Rust do not print their
-    /// package, so only the line distinguishes another test from a repetition.
+    /// The source lines at which tests of this name failed in earlier programs. A test program that a script starts itself
+    /// does not print its package, so only the line distinguishes another test from a repetition.
     earlier_places: Vec<String>,
 }
 
@@ -83,7 +85,12 @@ pub(super) struct Results {
     scope: Scope,
     /// The cases of each unqualified name. The last of a scope is its worst.
     by_name: BTreeMap<String, BTreeMap<Scope, Vec<usize>>>,
-    taken: usize,
+    /// Whether `scope` is a package.
+    is_in_package: bool,
+    /// The package of each test without a result, once that is known.
+    packages: BTreeMap<String, Option<Scope>>,
+    /// The number of cases at the last [`TestEvent::PackageEnded`].
+    assigned: usize,
     /// According to summaries.
     skipped: usize,
     named_skips: usize,
@@ -108,6 +115,10 @@ impl Results {
             TestEvent::LastWords(text) => self.last_words = Some(text),
             TestEvent::StoppedEarly => self.stopped_early = true,
             TestEvent::Entered(scope) => self.scope = scope,
+            TestEvent::PackageBegan(name) => {
+                (self.scope, self.is_in_package) = (Scope::of([&*name]), true);
+            }
+            TestEvent::PackageEnded(name) => self.assign(Scope::of([&*name])),
             TestEvent::Started(name) => self.begin(&name),
             TestEvent::Paused(name) => self.pause(&name),
             TestEvent::Idle => self.forget_bystanders(),
@@ -162,7 +173,7 @@ impl Results {
     }
 
     fn die(&mut self) {
-        self.culprits = self.unfinished();
+        self.culprits = self.blamed();
         (self.has_died, self.is_in_program) = (true, false);
     }
 
@@ -197,12 +208,15 @@ impl Results {
         self.pause(name);
         if self.running.len() < MOST_RUNNING {
             self.running.push(key(name).into_owned());
+            let package = self.is_in_package.then(|| self.scope.clone());
+            self.packages.insert(key(name).into_owned(), package);
         }
     }
 
     fn pause(&mut self, name: &str) {
         let name = key(name);
         self.running.retain(|it| *it != name);
+        self.packages.remove(&*name);
         self.culprits.retain(|test| test.name != name);
         self.last_words = None;
     }
@@ -217,12 +231,19 @@ impl Results {
         if !has_room {
             return;
         }
+        self.add(TestResult { name: key(name).into_owned(), outcome, time }, None);
+    }
+
+    /// Adds a result of the present program and scope, unless its test has one that is at least as bad.
+    fn add(&mut self, result: TestResult, message: Option<String>) {
         let (program, mut earlier_places) = (self.programs, Vec::new());
-        if let Some(known) = self.case(name)
-            && known.result.outcome >= outcome
+        let is_in_package = self.is_in_package;
+        if let Some(known) = self.case(&result.name)
+            && known.result.outcome >= result.outcome
         {
-            if outcome != Failed
+            if result.outcome != Failed
                 || known.program == program
+                || is_in_package
                 || known.earlier_places.len() == MOST_NAMESAKES
             {
                 return;
@@ -232,9 +253,47 @@ impl Results {
                 earlier_places.push(known.place().to_owned());
             }
         }
-        let name = self.register(&key(name), earlier_places.len());
-        let result = TestResult { name, outcome, time };
-        self.cases.push(Case { result, message: None, program, earlier_places });
+        let (plain_name, index) = (result.name.clone(), self.cases.len());
+        let scopes = self.by_name.entry(plain_name.clone()).or_default();
+        scopes.entry(self.scope.clone()).or_default().push(index);
+        let has_become_ambiguous = scopes.len() == 2 && scopes[&self.scope].len() == 1;
+        let case =
+            Case { result, message, plain_name: plain_name.clone(), program, earlier_places };
+        self.cases.push(case);
+        if has_become_ambiguous {
+            self.rename_all(&plain_name);
+        } else {
+            self.rename(index, &self.scope.clone());
+        }
+    }
+
+    /// Moves the tests of the program that has just exited into its package.
+    fn assign(&mut self, package: Scope) {
+        if !self.is_in_package {
+            let unassigned = &self.cases[self.assigned..];
+            let first =
+                self.assigned + unassigned.partition_point(|case| case.program < self.programs);
+            let cases = self.cases.split_off(first);
+            for case in &cases {
+                if let Some(scopes) = self.by_name.get_mut(&case.plain_name) {
+                    scopes.entry(Scope::default()).or_default().retain(|index| *index < first);
+                    scopes.retain(|_, indexes| !indexes.is_empty());
+                }
+            }
+            for unknown in self.packages.values_mut().filter(|package| package.is_none()) {
+                *unknown = Some(package.clone());
+            }
+            (self.scope, self.is_in_package) = (package, true);
+            for Case { result, message, plain_name, .. } in cases {
+                self.add(TestResult { name: plain_name.clone(), ..result }, message);
+                // The package may have run before, so that the name is unambiguous after all.
+                if self.by_name.get(&plain_name).is_some_and(|scopes| scopes.len() == 1) {
+                    self.rename_all(&plain_name);
+                }
+            }
+        }
+        (self.scope, self.is_in_package) = (Scope::default(), false);
+        self.assigned = self.cases.len();
     }
 
     fn end_subtest(&mut self, name: &str, outcome: TestOutcome) {
@@ -244,21 +303,21 @@ impl Results {
         }
     }
 
-    /// Indexes the next case, and returns its unambiguous name.
-    fn register(&mut self, name: &str, namesakes: usize) -> String {
-        let scopes = self.by_name.entry(name.to_owned()).or_default();
-        if scopes.len() == 1
-            && let Some((first, cases)) = scopes.first_key_value()
-            && *first != self.scope
-        {
-            for at in cases {
-                self.cases[*at].result.name = first.qualify(name);
+    /// Gives a case its scope if other scopes have a test of its name.
+    fn rename(&mut self, index: usize, scope: &Scope) {
+        let case = &mut self.cases[index];
+        let is_ambiguous = self.by_name[&case.plain_name].len() > 1;
+        let mut scope = if is_ambiguous { scope.clone() } else { Scope::default() };
+        scope.namesakes += case.earlier_places.len();
+        case.result.name = scope.qualify(&case.plain_name);
+    }
+
+    fn rename_all(&mut self, name: &str) {
+        for (scope, indexes) in self.by_name[name].clone() {
+            for index in indexes {
+                self.rename(index, &scope);
             }
         }
-        scopes.entry(self.scope.clone()).or_default().push(self.cases.len());
-        let mut scope = if scopes.len() > 1 { self.scope.clone() } else { Scope::default() };
-        scope.namesakes += namesakes;
-        scope.qualify(name)
     }
 
     fn case(&mut self, name: &str) -> Option<&mut Case> {
@@ -266,8 +325,32 @@ impl Results {
         Some(&mut self.cases[*at])
     }
 
-    /// At the end of the output. Of several tests that ran at once, none is blamed without evidence.
+    /// Fails a test of this program because of a data race. Go's own message for one lacks the source lines.
+    pub(super) fn fail_for_race(&mut self, name: &str, program: usize, message: &str) {
+        let cases = self.cases.iter_mut().filter(|case| case.plain_name == name);
+        let Some(case) = cases.take_while(|case| case.program <= program).last() else { return };
+        let is_vague = |known: &String| known.contains("race detected during execution");
+        if case.result.outcome != Failed || case.message.as_ref().is_none_or(is_vague) {
+            (case.result.outcome, case.message) = (Failed, Some(message.to_owned()));
+        }
+    }
+
+    /// At the end of the output.
     pub(super) fn unfinished(&self) -> Vec<Unfinished> {
+        let mut all = self.blamed();
+        for test in &mut all {
+            if let Some(Some(package)) = self.packages.get(&test.name)
+                && let Some(scopes) = self.by_name.get(&test.name)
+                && scopes.keys().any(|scope| scope != package)
+            {
+                test.name = package.qualify(&test.name);
+            }
+        }
+        all
+    }
+
+    /// Of several tests that ran at once, none is blamed without evidence.
+    fn blamed(&self) -> Vec<Unfinished> {
         let mut all = self.culprits.clone();
         if let [name] = self.suspects().collect::<Vec<_>>()[..] {
             let (name, message) = (name.clone(), self.last_words.clone());
@@ -309,6 +392,15 @@ impl Results {
         self.writes_reports
     }
 
+    pub(super) fn program(&self) -> usize {
+        self.programs
+    }
+
+    /// The test that began last, of those that still run.
+    pub(super) fn latest(&self) -> Option<&String> {
+        self.suspects().last()
+    }
+
     pub(super) fn running(&self) -> &[String] {
         &self.running
     }
@@ -324,24 +416,15 @@ impl Results {
         self.cases.iter().filter(|case| case.result.outcome == Failed && !case.is_repetition())
     }
 
-    pub(super) fn take(&mut self) -> Option<TestResult> {
-        let case = self.cases.get(self.taken)?;
-        self.taken += 1;
-        // Its message, which may come later, decides whether it is a repetition.
-        case.earlier_places.is_empty().then(|| case.result.clone())
-    }
-
-    /// Those that were not taken. Skipped tests that the runner only counted get numbers for names.
-    pub(super) fn remaining(&self) -> impl Iterator<Item = TestResult> {
+    /// Skipped tests that the runner only counted get numbers for names.
+    pub(super) fn all(&self) -> impl Iterator<Item = TestResult> {
         let unnamed = 1..=self.skipped.saturating_sub(self.named_skips).min(MOST_UNNAMED);
         let unnamed = unnamed.map(|it| TestResult {
             name: format!("unnamed test {it}"),
             outcome: Skipped,
             time: None,
         });
-        let (seen, unseen) = self.cases.split_at(self.taken);
-        let withheld = seen.iter().filter(|case| !case.earlier_places.is_empty());
-        let cases = withheld.chain(unseen).filter(|case| !case.is_repetition());
+        let cases = self.cases.iter().filter(|case| !case.is_repetition());
         cases.map(|case| case.result.clone()).chain(unnamed)
     }
 }

@@ -1,5 +1,6 @@
 use super::{Diagnosis, TestScanner, without_framing};
 use chaos_plan::facts::notes::TestOutcome;
+use chaos_plan::plan::LoggedCrashes;
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 
@@ -74,11 +75,13 @@ const NOISE: &str =
 
 fn scan(output: &str) -> (String, TestScanner) {
     let mut scanner = TestScanner::default();
-    let mut results: Vec<_> = output.lines().filter_map(|line| scanner.line(line)).collect();
-    results.extend(scanner.remaining());
-    let results: Vec<_> =
-        results.iter().map(|it| format!("{}={:?}", it.name, it.outcome)).collect();
-    (results.join(" "), scanner)
+    output.lines().for_each(|line| scanner.line(line));
+    (listed(&scanner), scanner)
+}
+
+fn listed(scanner: &TestScanner) -> String {
+    let results = scanner.results().into_iter();
+    results.map(|test| format!("{}={:?}", test.name, test.outcome)).collect::<Vec<_>>().join(" ")
 }
 
 #[test]
@@ -273,7 +276,7 @@ fn junit_xml_is_read_up_to_an_error() {
         <testcase classname="T" name="b"><failure message="got &lt;3&gt;"/></testcase>
         <testcase name="c"><skipped/></testcase><testcase name="d"/><testcase na"#,
     );
-    let outcomes: Vec<_> = scanner.remaining().iter().map(|it| it.outcome).collect();
+    let outcomes: Vec<_> = scanner.results().iter().map(|it| it.outcome).collect();
     assert_eq!(format!("{outcomes:?}"), "[Passed, Failed, Skipped, Passed]");
     assert_eq!(scanner.failed(), Some("T.b"));
     assert_eq!(scanner.diagnosis().message.as_deref(), Some("got <3>"));
@@ -284,7 +287,7 @@ const REPORT: &str = r#"<testsuite timestamp="1970-01-01T01:00:50+01:00"><testca
 
 fn with_report(output: &str, xml: &str) -> TestScanner {
     let mut scanner = TestScanner::with_reports("out.xml");
-    assert!(output.lines().all(|line| scanner.line(line).is_none()));
+    output.lines().for_each(|line| scanner.line(line));
     scanner.junit_file("out.xml", xml.as_bytes(), &(50..=60));
     scanner
 }
@@ -293,7 +296,7 @@ fn with_report(output: &str, xml: &str) -> TestScanner {
 fn named_reports_replace_passes_in_the_text_but_hide_no_failure() {
     let passed = with_report("running 1 test\ntest x ... ok", REPORT);
     let results: Vec<_> =
-        passed.remaining().iter().map(|it| format!("{}={:?}", it.name, it.outcome)).collect();
+        passed.results().iter().map(|it| format!("{}={:?}", it.name, it.outcome)).collect();
     assert_eq!(results, ["a=Passed", "b=Skipped", "test.c.js=Skipped"]);
     assert_eq!(passed.omission(), None);
     assert_eq!(with_report("not ok 1 - x\n1..1", REPORT).failed(), Some("x"));
@@ -435,6 +438,69 @@ fn tests_with_one_name_are_distinguished_in_text() {
 }
 
 #[test]
+fn a_test_is_identified_by_its_package_and_its_name() {
+    let go = |result| format!("=== RUN   TestA\n--- {result}: TestA (0.00s)\nPASS\n");
+    let summed = |result, package| format!("{}ok  \t{package}\t0.1s\n", go(result));
+    let json = |action, package| {
+        format!(r#"{{"Action":"{action}","Package":"{package}","Test":"TestA"}}{}"#, '\n')
+    };
+    let rust = |result, path| {
+        format!(
+            "     Running tests/it.rs (deps/{path})\nrunning 1 test\ntest a ... {result}\ntest result: ok. 1 passed\n"
+        )
+    };
+    for (output, results) in [
+        (summed("PASS", "a") + &summed("SKIP", "b"), "a > TestA=Passed b > TestA=Skipped"),
+        (summed("PASS", "a") + &summed("SKIP", "a"), "TestA=Passed"),
+        (
+            summed("PASS", "a") + &summed("PASS", "b") + &summed("PASS", "a"),
+            "a > TestA=Passed b > TestA=Passed",
+        ),
+        (
+            format!("chaos: testing a\n{}chaos: testing b\n{}", go("SKIP"), go("PASS")),
+            "a > TestA=Skipped b > TestA=Passed",
+        ),
+        (
+            json("run", "a") + &json("run", "b") + &json("pass", "a") + &json("skip", "b"),
+            "a > TestA=Passed b > TestA=Skipped",
+        ),
+        (rust("ok", "it-01") + &rust("ignored", "it-02"), "it > a=Passed it #2 > a=Skipped"),
+        (rust("ok", "it-01") + &rust("ignored", "it-01"), "a=Passed"),
+    ] {
+        assert_eq!(scan(&output).0, results, "{output}");
+    }
+    let crash = summed("PASS", "a") + "=== RUN   TestA\npanic: no\nFAIL\tb\t0.1s";
+    assert_eq!(scan(&crash).1.diagnosis().test.as_deref(), Some("b > TestA"));
+}
+
+#[test]
+fn a_race_report_fails_the_test_that_was_running() {
+    let go = "=== RUN   TestA\n--- PASS: TestA (0.00s)\n=== RUN   TestB\n==================\nWARNING: DATA RACE
+Write at 0x00c0 by goroutine 7:\n  runtime.mapassign()\n      /usr/lib/go/src/runtime/map.go:203 +0x0
+  main.vote()\n      /p/vote.go:15 +0x44\n\nPrevious read at 0x00c0 by main goroutine:\n  main.main()
+      /p/main.go:17 +0x1\n==================\n--- PASS: TestB (0.00s)\nPASS";
+    let tsan =
+        "WARNING: ThreadSanitizer: data race (pid=7)\n  Write of size 4 at 0x7f by thread T1:
+    #0 work /p/a.c:7 (a+0x1)\nok 1 - a\n1..1";
+    let allowing = |pattern: &str| LoggedCrashes::Except { allow: vec![pattern.to_owned()] };
+    for (output, setting, race, results) in [
+        (
+            go,
+            allowing("other"),
+            "data race between vote.go:15 and main.go:17",
+            "TestA=Passed TestB=Failed",
+        ),
+        (go, allowing("main.vote"), "", "TestA=Passed TestB=Passed"),
+        (go, LoggedCrashes::Fail(false), "", "TestA=Passed TestB=Passed"),
+        (tsan, LoggedCrashes::default(), "data race at a.c:7", "a=Passed"),
+    ] {
+        let (_, mut scanner) = scan(output);
+        assert_eq!(scanner.fail_for_races(&setting).unwrap_or_default(), race);
+        assert_eq!(listed(&scanner), results);
+    }
+}
+
+#[test]
 fn the_suites_of_a_report_qualify_names_and_can_fail() {
     let suite = |attributes, body| format!("<testsuite {attributes}>{body}</testsuite>");
     let failed = "<testcase name='a'><failure/></testcase>";
@@ -450,7 +516,7 @@ fn the_suites_of_a_report_qualify_names_and_can_fail() {
     ] {
         let scanner = with_report("", &format!("<testsuites failures='1'>{xml}</testsuites>"));
         let results: Vec<_> = scanner
-            .remaining()
+            .results()
             .iter()
             .map(|test| format!("{}={:?}", test.name, test.outcome))
             .collect();

@@ -60,6 +60,11 @@ impl Signature {
         matches!(self, Signature::Symptom { id, .. } if id.is_sibling_of(&failure.id))
     }
 
+    /// Whether a failure shows that a fix has not removed this one.
+    pub fn recurs_in(&self, failure: &Failure) -> bool {
+        self.matches(failure) || (!failure.is_accepted && self.is_sibling(failure))
+    }
+
     /// What a counterexample may show in its place. An anomaly that is known as a finding may be another bug.
     pub fn siblings(&self, accepted: &BTreeSet<Id>) -> Vec<Signature> {
         let Signature::Symptom { id, needs_proof: false } = self else { return Vec::new() };

@@ -14,6 +14,8 @@ use std::collections::BTreeSet;
 /// From this length on, a context switch may matter because of a timer.
 const LONG_SWITCH: Nanos = Nanos::from_millis(1);
 const MOST_LINES: usize = 12;
+/// If a failure needs more events than this, no single one explains it.
+pub const MANY_EVENTS: usize = 16;
 
 /// The cause of a shrunk failure, faults at I/O points, and the threads of a command that hangs. Lines that belong to the one before are
 /// indented.
@@ -35,7 +37,7 @@ pub fn explanation(plan: &Plan, execution: &Recorded) -> Vec<String> {
         (true, true) if plan.target.is_test() => {
             vec![format!("fails without any variation, in a guest with {}", cpus(machine))]
         }
-        _ => Vec::new(),
+        _ => Vec::from_iter(narrowed_dimensions(machine)),
     };
     lines.extend(conditions(plan, execution));
     let threads = describe(false);
@@ -83,13 +85,49 @@ fn needs(machine: &Machine, log: &MachineLog, events: Vec<String>, length: Nanos
             lines.push("depends on timing or random numbers: no single event causes it".to_owned());
         }
         0 => {}
-        count if events.is_empty() => {
-            lines.push(format!("needs {count} events, on {}", summary(machine)));
+        count if events.is_empty() || count > MANY_EVENTS => {
+            lines.push(needed_dimensions(machine, Some(count)));
         }
         1 => lines.extend(list(&format!("needs {one}"), events)),
         count => lines.extend(list(&format!("needs {count} {many}"), events)),
     }
     lines
+}
+
+/// The dimensions that a failure needs, once shrinking has found them.
+pub fn narrowed_dimensions(machine: &Machine) -> Option<String> {
+    (machine.narrowed && !machine.is_ordinary()).then(|| needed_dimensions(machine, None))
+}
+
+/// `needs many preemptions, and no stall`. `events` is their number, if fewer are known not to suffice.
+fn needed_dimensions(machine: &Machine, events: Option<usize>) -> String {
+    let many = if events.is_some_and(|count| count > MANY_EVENTS) { "many " } else { "" };
+    let (mut needed, mut needless) = (Vec::new(), Vec::new());
+    for dimension in Dimension::ALL.into_iter().rev() {
+        match (dimension, machine.varies(dimension)) {
+            (Dimension::Preemption, true) => needed.push(format!("{many}preemptions")),
+            (Dimension::Stalls, true) => needed.push(format!("{many}stalls")),
+            (Dimension::Reads, true) => needed.push(format!("{many}short reads")),
+            (Dimension::Ports, true) => needed.push("the reuse of a port".to_owned()),
+            (Dimension::Directories, true) => {
+                needed.push("another order of directory entries".to_owned());
+            }
+            (Dimension::Clock, true) => needed.push("a certain date or time".to_owned()),
+            (Dimension::Slow, true) => needed.push("a slow CPU".to_owned()),
+            // These two are what a user suspects of a flaky test.
+            (Dimension::Preemption, false) => needless.push("preemption"),
+            (Dimension::Stalls, false) => needless.push("stall"),
+            (_, false) => {}
+        }
+    }
+    let mut sentence = format!("needs {}", needed.join(" and "));
+    if !needless.is_empty() {
+        sentence += &format!(", and no {}", needless.join(" or "));
+    }
+    if let Some(count) = events {
+        sentence += &format!(": {count} events in this run");
+    }
+    sentence
 }
 
 fn list(head: &str, mut items: Vec<String>) -> Vec<String> {
@@ -253,6 +291,19 @@ mod tests {
             explanation(&plan().on(machine), &execution)
         };
         assert!(lines(false).is_empty());
+        let narrowed = Machine {
+            preemption: Some(1),
+            narrowed: true,
+            ..Machine::ordinary(&plan(), Date::UNNAMED)
+        };
+        assert_eq!(
+            needed_dimensions(&narrowed, Some(400)),
+            "needs many preemptions, and no stall: 400 events in this run"
+        );
+        assert_eq!(
+            explanation(&plan().on(narrowed), &execution),
+            ["needs preemptions, and no stall"]
+        );
         assert_eq!(
             lines(true),
             [

@@ -68,6 +68,9 @@ pub struct Machine {
     /// None until an execution has looked for them. Without preemption, until it has found one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub loops: Option<Vec<BusyLoop>>,
+    /// Whether the failure needs each dimension that is left, though perhaps not each event.
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub narrowed: bool,
     /// Whether the failure needs all that is left.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub minimal: bool,
@@ -114,6 +117,7 @@ impl Machine {
             ports: false,
             events: None,
             loops: None,
+            narrowed: false,
             minimal: false,
             python_coverage: Vec::new(),
         }

@@ -28,6 +28,24 @@ pub struct TestPlan {
     /// The `go test` or `cargo test` command that built the programs of `run`. `chaos replay --verify` repeats it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub built_by: Vec<String>,
+    /// A shell command that builds other programs which the tests start. `chaos replay --verify` runs it first.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub build_command: Option<String>,
+    /// The variables that configured these builds, such as `GOFLAGS`. `chaos replay --verify` uses them instead of yours.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub build_variables: Option<BTreeMap<String, String>>,
+}
+
+/// If a test command has this variable, it only needs to run the test of that name.
+#[doc(hidden)]
+pub const ONLY_TEST: &str = "CHAOS_ONLY_TEST";
+
+impl TestPlan {
+    /// Whether [`ONLY_TEST`] selects this test: the command reads that variable, or our plugin for pytest does.
+    #[doc(hidden)]
+    pub fn can_select(&self, test: &str) -> bool {
+        self.run.contains(ONLY_TEST) || test.contains(".py::")
+    }
 }
 
 fn reports() -> Vec<String> {
@@ -179,5 +197,21 @@ impl Template {
     pub fn interrupts_drivers(&self) -> bool {
         self.of_kind(CommandKind::Eventually).is_some()
             && self.of_kind(CommandKind::Singleton).is_none()
+    }
+}
+
+impl super::Plan {
+    /// The test that shrinking has selected, if the others need not run.
+    #[doc(hidden)]
+    pub fn only_test(&self) -> Option<String> {
+        self.template.as_ref()?.env.get(ONLY_TEST).cloned()
+    }
+
+    #[doc(hidden)]
+    pub fn select_test(&mut self, test: Option<String>) {
+        if let Some(template) = &mut self.template {
+            template.env.remove(ONLY_TEST);
+            template.env.extend(test.map(|name| (ONLY_TEST.to_owned(), name)));
+        }
     }
 }

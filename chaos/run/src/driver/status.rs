@@ -1,9 +1,13 @@
 //! What a run is doing, for the display of progress.
 
 use super::{Driver, Phase};
+use arrayvec::ArrayString;
 use chaos_plan::facts::probe::Stage;
 use serde::{Deserialize, Serialize};
 use std::fmt;
+
+/// The bytes of a test's name that a line of progress shows.
+const LONGEST_NAME: usize = 60;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RunStatus {
@@ -14,6 +18,22 @@ pub enum RunStatus {
     Awaiting(Stage),
     Drill,
     Commands,
+    /// The test of `chaos test` that runs.
+    Test(ArrayString<LONGEST_NAME>),
+}
+
+impl RunStatus {
+    pub fn in_test(name: &str) -> RunStatus {
+        let name = chaos_text::text::one_line(name);
+        let shown = ArrayString::from(&name[..name.floor_char_boundary(LONGEST_NAME)]);
+        RunStatus::Test(shown.unwrap_or_default())
+    }
+
+    /// A test command has none of the phases of a cluster.
+    #[must_use]
+    pub fn of_test_command(self) -> RunStatus {
+        if matches!(self, RunStatus::Test(_)) { self } else { RunStatus::Commands }
+    }
 }
 
 impl fmt::Display for RunStatus {
@@ -27,6 +47,7 @@ impl fmt::Display for RunStatus {
             RunStatus::Awaiting(stage) => write!(out, "waiting for {}", stage.awaited()),
             RunStatus::Drill => write!(out, "in the drill"),
             RunStatus::Commands => write!(out, "running commands"),
+            RunStatus::Test(name) => write!(out, "in {name}"),
         }
     }
 }

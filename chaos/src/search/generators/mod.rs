@@ -3,7 +3,7 @@
 mod amounts;
 mod children;
 mod ending;
-mod points;
+pub(super) mod points;
 pub(super) mod random;
 mod sequences;
 pub(super) mod situations;

@@ -39,7 +39,7 @@ struct Class {
 
 struct Points(Vec<Class>);
 
-pub(super) fn open(state: &State, weight: u64) -> Option<Share> {
+pub(in crate::search) fn open(state: &State, weight: u64) -> Option<Share> {
     (applies(state) && state.scope.has_list).then(|| Share::new(NAME, weight, Points(Vec::new())))
 }
 

@@ -5,6 +5,7 @@ use crate::experiment::vary::{Fork, reschedule};
 use crate::facts::machine_log::MachineLog;
 use crate::plan::{Dimension, Machine, Plan};
 use crate::shrink::reseeded;
+use crate::story::machine::MANY_EVENTS;
 use std::time::Duration;
 
 /// Any change can hide a failure that depends on random numbers, and would then seem to be its cause. So an ordinary
@@ -24,12 +25,20 @@ pub(super) fn simplify(shrinker: &mut Shrinker<'_>) {
 
 /// `events` returns the ids of those that happen in the best plan.
 fn search(shrinker: &mut Shrinker<'_>, events: fn(&Shrinker<'_>) -> Vec<u32>) {
-    if Machine::of(&shrinker.plan).is_ordinary() || make_ordinary(shrinker) {
-        return;
+    // A search that was interrupted continues with the events.
+    if !Machine::of(&shrinker.plan).narrowed {
+        if Machine::of(&shrinker.plan).is_ordinary() || make_ordinary(shrinker) {
+            return;
+        }
+        single_dimension(shrinker, 1);
+        remove_dimensions(shrinker);
+        single_dimension(shrinker, ATTEMPTS);
+        if shrinker.is_over() {
+            return;
+        }
+        let machine = Machine { narrowed: true, ..Machine::of(&shrinker.plan) };
+        shrinker.annotate(shrinker.plan.clone().on(machine));
     }
-    single_dimension(shrinker, 1);
-    remove_dimensions(shrinker);
-    single_dimension(shrinker, ATTEMPTS);
     loop {
         let before = Machine::of(&shrinker.plan);
         remove_dimensions(shrinker);
@@ -94,7 +103,10 @@ fn remove_dimensions(shrinker: &mut Shrinker<'_>) {
 fn remove_events(shrinker: &mut Shrinker<'_>, ids: Vec<u32>) {
     let with =
         |plan: &Plan, ids| plan.clone().on(Machine { events: Some(ids), ..Machine::of(plan) });
+    // Finer pieces would take hundreds of trials, and leave more events than anyone reads.
+    let pieces = std::mem::replace(&mut shrinker.pieces, MANY_EVENTS);
     let ids = shrinker.thin_parts(ids, &with);
+    shrinker.pieces = pieces;
     // The kernel describes only listed events.
     if Machine::of(&shrinker.plan).events.is_none() && !ids.is_empty() {
         shrinker.first_of(&[with(&shrinker.plan, ids)]);
@@ -137,6 +149,17 @@ mod tests {
         });
         assert_eq!(left.events, Some(vec![7, 61]));
         assert!(left.without(&[Dimension::Slow, Dimension::Preemption]).is_ordinary());
+    }
+
+    #[test]
+    fn a_failure_that_needs_most_events_keeps_only_their_dimension() {
+        let trials = std::sync::atomic::AtomicUsize::new(0);
+        let left = shrunk(&|_, ids| {
+            trials.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
+            ids.len() > 95
+        });
+        assert!(left.narrowed && left.without(&[Dimension::Preemption]).is_ordinary());
+        assert!(trials.into_inner() < 100);
     }
 
     #[test]

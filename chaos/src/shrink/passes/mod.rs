@@ -7,6 +7,7 @@ mod machine;
 mod moves;
 mod operations;
 mod patterns;
+mod selection;
 mod steps;
 mod time;
 
@@ -48,7 +49,10 @@ const FINE: [usize; 5] = [1, 4, 16, 64, 256];
 
 /// Returns whether the result is minimal.
 pub(super) fn run(shrinker: &mut Shrinker<'_>, keeps_steps: bool) -> bool {
-    if !(shrinker.is_exact() && shrinker.plan.target.is_test()) {
+    if shrinker.is_exact() && shrinker.plan.target.is_test() {
+        shrinker.may_stop_early = false;
+        shrinker.with_half(|shrinker| shrinker.pass("tests", selection::only_failing_test));
+    } else {
         shrinker.with_half(script::derive);
         shrinker.pass("values", operations::unpad);
         let gains = shrinker.gains();

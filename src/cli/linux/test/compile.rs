@@ -4,6 +4,7 @@
 //! as that runner, which only records each program with its arguments, directory and environment. The tools interpret their own
 //! flags and configuration.
 
+use super::build::Build;
 use super::cache;
 use crate::campaign::{Blame, Failure, quoted};
 use crate::cli::ExitCode;
@@ -11,12 +12,14 @@ use crate::cli::args::CaptureArgs;
 use crate::cli::say::complain;
 use crate::platform::process::find_program;
 use anyhow::{Context, anyhow};
+use chaos::plan::template::ONLY_TEST;
+use chaos_backend_formats::test_output::{PACKAGE_HEADING, target};
 use chaos_node::Nanos;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
-use std::process::{self, Command, Stdio};
+use std::process::{self, Stdio};
 use std::{env, fs, io};
 
 /// The prefixes of variables that Cargo sets for tests, and that hold no secrets.
@@ -78,10 +81,23 @@ pub(super) struct Compiled {
     pub(super) is_verbose: bool,
     /// Whether its programs were built just now, so that an edit has no effect on them.
     pub(super) is_built: bool,
+    /// Whether `cargo test` would also run doctests.
+    pub(super) lacks_doctests: bool,
+}
+
+/// The kinds of test program that can run a single test.
+#[derive(Clone, Copy)]
+enum Harness {
+    Go,
+    Libtest,
 }
 
 /// `stated` names the variables of `--env`, which win over those of a tool.
-pub(super) fn command(words: &[String], stated: &[&str]) -> Result<Compiled, Failure> {
+pub(super) fn command(
+    words: &[String],
+    stated: &[&str],
+    build: &Build,
+) -> Result<Compiled, Failure> {
     if let Err(error) = find_program(&words[0]) {
         return match words {
             [line] if line.contains(char::is_whitespace) => Ok(Compiled {
@@ -89,6 +105,7 @@ pub(super) fn command(words: &[String], stated: &[&str]) -> Result<Compiled, Fai
                 timeout: None,
                 is_verbose: false,
                 is_built: false,
+                lacks_doctests: false,
             }),
             [first, ..] if first.contains('=') => {
                 Err(anyhow!("`{first}` is no program: set a variable with `--env {first}`")).usage()
@@ -98,9 +115,14 @@ pub(super) fn command(words: &[String], stated: &[&str]) -> Result<Compiled, Fai
     }
     let program = Path::new(&words[0]).file_name().unwrap_or_default().to_string_lossy();
     let is_built = ["go", "cargo"].contains(&&*program) && after_subcommand(words).is_some();
+    let harness = match &*program {
+        "cargo" if is_built => Some(Harness::Libtest),
+        _ => (is_built || program.ends_with(".test")).then_some(Harness::Go),
+    };
+    let lacks_doctests = matches!(harness, Some(Harness::Libtest)) && !selects_targets(words);
     let programs = match (&*program, after_subcommand(words)) {
-        ("go", Some(at)) => framed(&words[0], compiled(words, at, go, stated)?),
-        ("cargo", Some(at)) => compiled(words, at, cargo, stated)?,
+        ("go", Some(at)) => framed(&words[0], compiled(words, at, go, stated, build)?, build),
+        ("cargo", Some(at)) => compiled(words, at, cargo, stated, build)?,
         _ => {
             let mut command = words.to_vec();
             // A test program of Go names the tests that pass only on request.
@@ -116,14 +138,7 @@ pub(super) fn command(words: &[String], stated: &[&str]) -> Result<Compiled, Fai
             vec![Captured { directory: ".".to_owned(), command, variables: BTreeMap::new() }]
         }
     };
-    let lines: io::Result<Vec<_>> = programs.iter().map(Captured::line).collect();
-    let line = match &lines.context("cannot write to the cache").unavailable()?[..] {
-        [only] => only.clone(),
-        all => {
-            all.iter().map(|it| format!("({it}) || code=$?\n")).collect::<String>()
-                + "exit ${code:-0}"
-        }
-    };
+    let line = script(&programs, harness).context("cannot write to the cache").unavailable()?;
     let timeouts = programs
         .iter()
         .flat_map(|it| &it.command)
@@ -134,12 +149,31 @@ pub(super) fn command(words: &[String], stated: &[&str]) -> Result<Compiled, Fai
         let last = it.command.iter().rev().find_map(|word| word.strip_prefix("-test.v="));
         last.is_some_and(|value| value != "false")
     });
-    Ok(Compiled { line, timeout, is_verbose, is_built })
+    Ok(Compiled { line, timeout, is_verbose, is_built, lacks_doctests })
+}
+
+/// Runs all programs, each below the name of its package if there are several.
+fn script(programs: &[Captured], harness: Option<Harness>) -> io::Result<String> {
+    if let [only] = programs {
+        return only.line(harness);
+    }
+    let (mut script, mut counts) = (String::new(), BTreeMap::<String, usize>::new());
+    for program in programs {
+        let package = program.package(harness)?;
+        // A library and a binary of Cargo can have the same name.
+        let heading = match *counts.entry(package.clone()).and_modify(|n| *n += 1).or_insert(1) {
+            1 => format!("{PACKAGE_HEADING}{package}"),
+            number => format!("{PACKAGE_HEADING}{package} #{number}"),
+        };
+        let (heading, line) = (quoted(&heading), program.line(harness)?);
+        script += &format!("printf '%s\\n' {heading}; ({line}) || code=$?\n");
+    }
+    Ok(script + "exit ${code:-0}")
 }
 
 /// Since Go 1.20 a test program can mark its own lines, so that the output of a test is never taken for a result.
-fn framed(go: &str, mut programs: Vec<Captured>) -> Vec<Captured> {
-    let version = Command::new(go).args(["env", "GOVERSION"]).output().map(|it| it.stdout);
+fn framed(go: &str, mut programs: Vec<Captured>, build: &Build) -> Vec<Captured> {
+    let version = build.command(go).args(["env", "GOVERSION"]).output().map(|it| it.stdout);
     let version = String::from_utf8(version.unwrap_or_default()).unwrap_or_default();
     let minor =
         version.split(|c: char| !c.is_ascii_digit()).filter_map(|it| it.parse::<u32>().ok()).nth(1);
@@ -170,28 +204,62 @@ fn go_timeout(text: &str) -> Nanos {
     if sum == Nanos::ZERO { DAY } else { sum }
 }
 
-/// The arguments that make a tool use a runner. It gets chaos, the directory for records, and the user's arguments.
-type Runner = fn(&str, &str, &[String]) -> Result<Vec<String>, Failure>;
+/// Gives the user's arguments with those that make a tool use a runner. It gets chaos, and the directory for records.
+type Runner = fn(&str, &str, &[String], &Build) -> Result<Vec<String>, Failure>;
 
 #[allow(clippy::unnecessary_wraps, reason = "it is a `Runner`")]
-fn go(chaos: &str, records: &str, _: &[String]) -> Result<Vec<String>, Failure> {
+fn go(
+    chaos: &str,
+    records: &str,
+    arguments: &[String],
+    build: &Build,
+) -> Result<Vec<String>, Failure> {
     let quote =
         |word: &str| if word.contains('\'') { format!("\"{word}\"") } else { format!("'{word}'") };
-    Ok(vec![
+    let mut words = vec![
         "-v".to_owned(),
         // It keeps the source lines. The user's own `-ldflags` come later, and win.
         "-ldflags=-s=false -w=false".to_owned(),
         format!("-exec={} capture --copy {} --", quote(chaos), quote(records)),
-    ])
+    ];
+    // Go would empty the user's profile, although no test runs here.
+    let profile = format!("-coverprofile={records}/profile");
+    if build.variable("GOFLAGS").is_some_and(|flags| flags.contains("-coverprofile")) {
+        words.push(profile.clone());
+    }
+    let mut arguments = arguments.iter();
+    while let Some(word) = arguments.next() {
+        let (flag, value) = word.split_once('=').map_or((&**word, None), |(a, b)| (a, Some(b)));
+        let name = flag.trim_start_matches('-').trim_start_matches("test.");
+        if flag.starts_with('-') && name == "coverprofile" {
+            if value.is_none() {
+                arguments.next();
+            }
+            words.push(profile.clone());
+        } else {
+            words.push(word.clone());
+        }
+    }
+    Ok(words)
 }
 
-fn cargo(chaos: &str, records: &str, arguments: &[String]) -> Result<Vec<String>, Failure> {
-    let own: Vec<&String> = arguments.iter().take_while(|word| *word != "--").collect();
-    if own.iter().any(|word| *word == "--doc") {
+fn selects_targets(arguments: &[String]) -> bool {
+    let mut own = arguments.iter().take_while(|word| *word != "--");
+    own.any(|word| TARGETS.iter().any(|flag| word.starts_with(flag)))
+}
+
+fn cargo(
+    chaos: &str,
+    records: &str,
+    arguments: &[String],
+    build: &Build,
+) -> Result<Vec<String>, Failure> {
+    if arguments.iter().take_while(|word| *word != "--").any(|word| word == "--doc") {
         return Err(anyhow!("doctests are compiled each time that they run: leave `--doc` out"))
             .usage();
     }
-    let host = Command::new("rustc")
+    let host = build
+        .command("rustc")
         .args(["--print", "host-tuple"])
         .output()
         .context("cannot run `rustc`")
@@ -200,15 +268,12 @@ fn cargo(chaos: &str, records: &str, arguments: &[String]) -> Result<Vec<String>
     let host =
         if host.is_empty() { format!("{}-unknown-linux-gnu", env::consts::ARCH) } else { host };
     let runner = serde_json::json!([chaos, "capture", records, "--"]);
-    let selects = own.iter().any(|word| TARGETS.iter().any(|flag| word.starts_with(flag)));
-    if !selects {
-        complain("note: doctests are left out, because they are compiled each time that they run");
-    }
     // The first wins over a runner of the user's, and the second applies to `--target`.
     let words = [&*host, "'cfg(all())'"]
         .map(|target| format!("--config=target.{target}.runner={runner}"))
         .into_iter();
-    Ok(words.chain((!selects).then(|| "--tests".to_owned())).collect())
+    let targets = (!selects_targets(arguments)).then(|| "--tests".to_owned());
+    Ok(words.chain(targets).chain(arguments.iter().cloned()).collect())
 }
 
 /// The tool gets its runner before the word at `at`.
@@ -217,6 +282,7 @@ fn compiled(
     at: usize,
     runner: Runner,
     stated: &[&str],
+    build: &Build,
 ) -> Result<Vec<Captured>, Failure> {
     // The records have the user's whole environment.
     let private = fs::Permissions::from_mode(0o700);
@@ -225,18 +291,14 @@ fn compiled(
     let (tool, arguments) = words.split_at(at);
     let name = tool.join(" ");
     complain(&format!("compiling the tests with `{name}`"));
-    let mut command = Command::new(&tool[0]);
+    let mut command = build.command(&tool[0]);
     command.args(&tool[1..]).args(runner(
         &chaos.to_string_lossy(),
         &records.path().to_string_lossy(),
         arguments,
+        build,
     )?);
-    let output = command
-        .args(arguments)
-        .stdin(Stdio::null())
-        .stderr(Stdio::inherit())
-        .output()
-        .unavailable()?;
+    let output = command.stdin(Stdio::null()).stderr(Stdio::inherit()).output().unavailable()?;
     if !output.status.success() {
         let printed = String::from_utf8_lossy(&output.stdout);
         return Err(anyhow!(
@@ -251,7 +313,9 @@ fn compiled(
         fs::read_dir(records.path()).unavailable()?.flatten().filter_map(read).collect();
     programs.sort();
     for program in &mut programs {
-        program.variables.retain(|name, value| !stated.contains(&&**name) && is_added(name, value));
+        program
+            .variables
+            .retain(|name, value| !stated.contains(&&**name) && is_added(name, value, build));
     }
     if programs.is_empty() { Err(anyhow!("`{name}` found no tests")).usage() } else { Ok(programs) }
 }
@@ -261,14 +325,40 @@ fn is_of_cargo(name: &str) -> bool {
 }
 
 /// Whether the tool has set a variable, rather than inherited it from chaos.
-fn is_added(name: &str, value: &str) -> bool {
-    let is_inherited = env::var(name).is_ok_and(|own| own == value);
+fn is_added(name: &str, value: &str, build: &Build) -> bool {
+    let is_inherited = build.variable(name).is_some_and(|own| own == value);
     is_of_cargo(name) || !(is_inherited || TRANSIENT.contains(&name))
 }
 
 impl Captured {
+    /// Its directory for Go, and its package and target for Cargo.
+    fn package(&self, harness: Option<Harness>) -> io::Result<String> {
+        if let (Some(Harness::Libtest), Some(package)) =
+            (harness, self.variables.get("CARGO_PKG_NAME"))
+        {
+            return Ok(format!("{package}::{}", target(&self.command[0])));
+        }
+        let (here, directory) = (env::current_dir()?, Path::new(&self.directory));
+        let relative = directory.strip_prefix(&here).unwrap_or(directory).to_string_lossy();
+        Ok(if relative.is_empty() { ".".to_owned() } else { relative.into_owned() })
+    }
+
+    /// The arguments that select a test if [`ONLY_TEST`] is set. They would override a filter for subtests.
+    fn selection(&self, harness: Harness) -> Option<String> {
+        let arguments = &self.command[1..];
+        let is_filter = |word: &String| word.starts_with("-test.run");
+        let filters = arguments.iter().skip_while(|word| !is_filter(word));
+        let words = match harness {
+            Harness::Go if filters.take(2).any(|word| word.contains('/')) => return None,
+            Harness::Go => format!(r#""-test.run=^${ONLY_TEST}\$""#),
+            Harness::Libtest if arguments.iter().any(|word| word == "--exact") => return None,
+            Harness::Libtest => format!(r#"--exact "${ONLY_TEST}""#),
+        };
+        Some(format!("${{{ONLY_TEST}:+{words}}}"))
+    }
+
     /// Each run saves this line. A tool's configuration may hold secrets, so a script in the cache sets its variables.
-    fn line(&self) -> io::Result<String> {
+    fn line(&self, harness: Option<Harness>) -> io::Result<String> {
         let (mut public, mut private) = (Vec::new(), Vec::new());
         for (name, value) in &self.variables {
             let list = if is_of_cargo(name) || name == "PATH" { &mut public } else { &mut private };
@@ -284,6 +374,7 @@ impl Captured {
             words.push(format!("env {}", public.join(" ")));
         }
         words.extend(self.command.iter().map(|word| quoted(word).to_string()));
+        words.extend(harness.and_then(|harness| self.selection(harness)));
         Ok(format!("cd {} || exit 127; exec {}", quoted(&self.directory), words.join(" ")))
     }
 }

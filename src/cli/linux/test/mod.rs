@@ -1,5 +1,6 @@
 //! `chaos test`: a campaign of one test command. It writes a workload for that, and runs it as `chaos run` does.
 
+mod build;
 mod cache;
 mod compile;
 mod variables;
@@ -14,6 +15,8 @@ use crate::cli::exit::{Blame, ExitCode, Failure};
 use crate::cli::say::complain;
 use crate::platform::exact::kernel;
 use anyhow::{Context, anyhow};
+use build::Build;
+use chaos::diagnostic::Diagnostic;
 use chaos::plan::Plan;
 use chaos::plan::template::TestCommand;
 use chaos::targets::Targets;
@@ -28,17 +31,15 @@ use variables::{INHERITED, Variables};
 const RUNS: u64 = 10;
 
 pub(super) fn test(args: TestArgs, targets: &Targets) -> Result<ExitCode, Failure> {
-    let workload = workload(&args)?;
+    let mut untested = Vec::new();
+    let workload = workload(&args, &mut untested)?;
     let file = cache::add("test.yaml", format!("{workload:#}\n").as_bytes());
     let file = file.context("cannot write to the cache").unavailable()?;
     let exact = !args.real_time && kernel::find(None).is_ok();
-    if !exact {
-        let remedy = if args.real_time {
-            ""
-        } else {
-            ". Build the kernel of exact runs with `chaos kernel`"
-        };
-        complain(&format!("warning: running in real time, so failures will not reproduce{remedy}"));
+    match (exact, args.real_time) {
+        (true, _) => {}
+        (false, true) => untested.push(Diagnostic::NothingVaried),
+        (false, false) => untested.push(Diagnostic::NoKernel),
     }
     // A test may list its directory, so a file that appeared after the runs could change their replays.
     if let Some(junit) = args.report.junit.as_ref().filter(|path| !path.exists()) {
@@ -63,30 +64,46 @@ pub(super) fn test(args: TestArgs, targets: &Targets) -> Result<ExitCode, Failur
         engine: args.engine,
         ..CampaignOptions::default()
     };
-    Ok(ExitCode::of(&Campaign::new(&options, targets)?.run(targets, None)?))
+    let campaign = Campaign::new(&options, targets)?.with_diagnostics(&untested);
+    Ok(ExitCode::of(&campaign.run(targets, None)?))
 }
 
-/// Gives the plan of a compiled test the programs of the present code.
-pub(super) fn rebuild(plan: &mut Plan) -> Result<(), Failure> {
-    let Some(server) = &mut plan.target.server else { return Ok(()) };
-    let Some(test) = server.test.as_mut().filter(|it| !it.built_by.is_empty()) else {
-        return Ok(());
-    };
+/// Builds the present code as the programs of a plan were built, and gives the plan its test programs.
+pub(super) fn rebuild(plan: &mut Plan, build_command: Option<&str>) -> Result<(), Failure> {
+    let test = plan.target.server.as_mut().and_then(|server| server.test.as_mut());
+    let variables = test.as_ref().and_then(|test| test.build_variables.as_ref());
+    let build = variables.map(Build::with).unwrap_or_default();
+    if let names @ [_, ..] = &build.overridden()[..] {
+        let names = names.join("`, `");
+        complain(&format!("building with `{names}` as in the first run, not as in your shell"));
+    }
+    if let Some(line) = build_command.or(test.as_ref().and_then(|own| own.build_command.as_deref()))
+    {
+        build.run(line)?;
+    }
+    let Some(test) = test.filter(|test| !test.built_by.is_empty()) else { return Ok(()) };
     let stated = test.variables.keys().map(String::as_str).filter(|it| !INHERITED.contains(it));
-    test.run = compile::command(&test.built_by, &stated.collect::<Vec<_>>())?.line;
+    test.run = compile::command(&test.built_by, &stated.collect::<Vec<_>>(), &build)?.line;
     for command in plan.template.iter_mut().flat_map(|it| &mut it.commands) {
         *command = TestCommand::shell(&command.name, command.kind, command.node, &test.run);
     }
     Ok(())
 }
 
-fn workload(args: &TestArgs) -> Result<serde_json::Value, Failure> {
+/// Builds the tests. Adds what the workload leaves out to `untested`.
+fn workload(args: &TestArgs, untested: &mut Vec<Diagnostic>) -> Result<serde_json::Value, Failure> {
     let Variables { saved: mut variables, passed } = Variables::new(&args.env)?;
     if args.timeout == Some(Nanos::ZERO) {
         return Err(anyhow!("--timeout: expected a time above 0s")).usage();
     }
     let stated: Vec<_> = args.env.iter().filter_map(|it| it.split('=').next()).collect();
-    let compiled = compile::command(&args.command, &stated)?;
+    let build_variables = Build::variables(&variables);
+    let build = Build::with(&build_variables);
+    if let Some(line) = &args.build_command {
+        build.run(line)?;
+    }
+    let compiled = compile::command(&args.command, &stated, &build)?;
+    untested.extend(compiled.lacks_doctests.then_some(Diagnostic::DoctestsLeftOut));
     variables.extend(compiled.is_verbose.then(|| (IS_VERBOSE.to_owned(), "1".to_owned())));
     let timeouts = args
         .timeout
@@ -96,6 +113,12 @@ fn workload(args: &TestArgs) -> Result<serde_json::Value, Failure> {
     let mut test = json!({ "run": compiled.line, "variables": variables, "hide": [args.out] });
     if compiled.is_built {
         test["built_by"] = json!(args.command);
+    }
+    if let Some(line) = &args.build_command {
+        test["build_command"] = json!(line);
+    }
+    if compiled.is_built || args.build_command.is_some() {
+        test["build_variables"] = json!(build_variables);
     }
     let mut target = json!({ "test": test, "env": passed });
     if let Some(pattern) = &args.test_results {

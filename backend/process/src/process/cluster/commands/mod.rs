@@ -18,7 +18,7 @@ use chaos_node::{Nanos, NodeId};
 use chaos_plan::diagnostic::Diagnostic;
 use chaos_plan::facts::notes::{CommandResult, Note};
 use chaos_plan::plan::template::{CommandKind, TestCommand};
-use chaos_property::Traced;
+use chaos_run::driver::RunStatus;
 use chaos_system::Place;
 use reporters::{NamedReports, Reporters, path_on_host};
 use running::Running;
@@ -40,6 +40,9 @@ pub(super) struct Commands {
     /// What the suite did before the faults.
     baseline: Option<SuiteBaseline>,
     count: u64,
+    /// The test of `chaos test` that began last, and its status until that is shown.
+    latest_test: Option<String>,
+    new_status: Option<RunStatus>,
 }
 
 pub(super) struct SuiteBaseline {
@@ -162,15 +165,17 @@ impl Commands {
     ) -> Result<(), String> {
         let now = context.now();
         let Some(running) = self.running.get_mut(&id) else { return Ok(()) };
-        let (node, prefix, mut results) =
-            (running.command.node.unwrap_or(NodeId(1)), running.prefix(), Vec::new());
+        let (node, prefix) = (running.command.node.unwrap_or(NodeId(1)), running.prefix());
         for line in bytes.split_inclusive(|byte| *byte == b'\n') {
             nodes[node].output.add(&prefix, &running.logged(line), now);
-            results.extend(running.printed(line));
+            running.printed(line);
         }
-        for result in results {
-            nodes.charge(node, size_of::<Traced>() + result.name.len());
-            context.record(node, Note::Test(result));
+        if context.site.spec.target.is_test()
+            && let Some(test) = running.running_test()
+            && self.latest_test.as_ref() != Some(&test)
+        {
+            self.new_status = Some(RunStatus::in_test(&test));
+            self.latest_test = Some(test);
         }
         nodes.within_limits(node)
     }
@@ -186,7 +191,8 @@ impl Commands {
             let (node, client) = (running.command.node.unwrap_or(NodeId(1)), running.client);
             let has_lost_container = running.start.is_some_and(|start| !nodes[node].runs(start));
             let is_noted = !matches!(running.command.kind, CommandKind::Suite | CommandKind::Setup);
-            let finished = running.end(status, has_lost_container);
+            let finished =
+                running.end(status, has_lost_container, &context.site.spec.logged_crashes);
             context.read_assertions();
             context.assertions.forget_commands(node);
             let has_finished =
@@ -217,6 +223,11 @@ impl Commands {
     /// Kills the commands that still run.
     pub(super) fn interrupt(&mut self) {
         self.running.values_mut().for_each(Running::interrupt);
+    }
+
+    /// Names the test of `chaos test` that has begun since the last call.
+    pub(super) fn take_status(&mut self) -> Option<RunStatus> {
+        self.new_status.take()
     }
 
     pub(super) fn is_idle(&self) -> bool {

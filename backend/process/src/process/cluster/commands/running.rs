@@ -10,6 +10,7 @@ use chaos_plan::crash_reports::Report;
 use chaos_plan::facts::notes::{
     CommandEnd, CommandFailure, CommandResult, TestOutcome, TestResult,
 };
+use chaos_plan::plan::LoggedCrashes;
 use chaos_plan::plan::template::{CommandKind, TestCommand};
 use chaos_text::text::shortened;
 use std::borrow::Cow;
@@ -35,7 +36,6 @@ const FILTERS: [&str; 4] = ["tee", "cat", "head", "tail"];
 /// A command that is over.
 pub struct Finished {
     pub end: CommandEnd,
-    /// The results of tests that [`Running::printed`] has not returned.
     pub tests: Vec<TestResult>,
     /// Why tests failed, by name, as far as that is known.
     pub reasons: BTreeMap<String, String>,
@@ -63,8 +63,6 @@ pub(super) struct Running {
     tail: VecDeque<String>,
     /// For `chaos test` and suites.
     scanner: Option<TestScanner>,
-    /// Those of a suite are compared at its end.
-    results: Vec<TestResult>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -95,7 +93,6 @@ impl Running {
             stop: None,
             tail: VecDeque::new(),
             scanner: names_tests.then(TestScanner::default),
-            results: Vec::new(),
         }
     }
 
@@ -115,7 +112,7 @@ impl Running {
         if self.scanner.is_some() { without_framing(line) } else { line.into() }
     }
 
-    pub(super) fn printed(&mut self, line: &[u8]) -> Option<TestResult> {
+    pub(super) fn printed(&mut self, line: &[u8]) {
         let logged = self.logged(line);
         if !logged.is_empty() {
             if self.tail.len() == LAST_LINES {
@@ -127,13 +124,13 @@ impl Running {
             self.tail.push_back(shortened(logged.trim_end(), longest).into_owned());
         }
         // What follows a timeout is its consequence.
-        let scanner = self.scanner.as_mut().filter(|_| self.stop.is_none())?;
-        let result = scanner.line(&String::from_utf8_lossy(line))?;
-        if self.command.kind != CommandKind::Suite {
-            return Some(result);
+        if let (Some(scanner), None) = (&mut self.scanner, self.stop) {
+            scanner.line(&String::from_utf8_lossy(line));
         }
-        self.results.push(result);
-        None
+    }
+
+    pub(super) fn running_test(&self) -> Option<String> {
+        self.scanner.as_ref()?.running()
     }
 
     pub(super) fn interrupt(&mut self) {
@@ -156,8 +153,13 @@ impl Running {
             .then_some(status)
     }
 
-    pub(super) fn end(mut self, status: ExitStatus, has_lost_container: bool) -> Finished {
-        let (name, mut tests) = (self.command.name.clone(), std::mem::take(&mut self.results));
+    pub(super) fn end(
+        mut self,
+        status: ExitStatus,
+        has_lost_container: bool,
+        crashes: &LoggedCrashes,
+    ) -> Finished {
+        let (name, mut tests, mut race) = (self.command.name.clone(), Vec::new(), None);
         if let Some(scanner) = &mut self.scanner {
             self.reporters.iter().for_each(|it| it.read(scanner));
             if let Some(reports) = &self.reports {
@@ -169,15 +171,18 @@ impl Running {
                 scanner.killed();
             }
             scanner.command(&self.command.argv.join(" "));
-            tests.extend(scanner.remaining());
+            race = scanner.fail_for_races(crashes);
+            tests = scanner.results();
         }
         let mut reasons = self.scanner.as_ref().map(TestScanner::messages).unwrap_or_default();
         let subtests = self.scanner.as_ref().map(TestScanner::subtests).unwrap_or_default();
         let result = match self.stop {
             Some(Stop::Interrupt) => CommandResult::Interrupted,
             None if has_lost_container && !status.success() => CommandResult::Interrupted,
-            _ if let Some(reason) = self.doubt(status) => CommandResult::Inconclusive(reason),
-            None if status.success() => CommandResult::Passed,
+            _ if let (None, Some(reason)) = (&race, self.doubt(status)) => {
+                CommandResult::Inconclusive(reason)
+            }
+            None if status.success() && race.is_none() => CommandResult::Passed,
             None | Some(Stop::Timeout) => {
                 let is_test = self.scanner.is_some();
                 let mut others =
@@ -196,10 +201,13 @@ impl Running {
                     outcome: TestOutcome::Failed,
                     time: None,
                 }));
-                CommandResult::Failed(CommandFailure {
-                    others,
-                    ..self.failure(diagnosis, status, is_test)
-                })
+                let unattributed = race.filter(|_| status.success() && diagnosis.test.is_none());
+                let mut failure = self.failure(diagnosis, status, is_test);
+                if let Some(message) = unattributed {
+                    failure.kind = "data race".to_owned();
+                    failure.summary = format!("the command reported a {message}");
+                }
+                CommandResult::Failed(CommandFailure { others, ..failure })
             }
         };
         let (client, is_setup) =

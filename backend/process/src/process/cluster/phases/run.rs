@@ -271,11 +271,7 @@ impl Run<'_, '_> {
                 overdue = self.driver.overdue(now);
             }
             self.cluster.set_overdue(overdue);
-            // Counting the faults is too costly for each event.
-            if now >= self.next_status && self.checkpoints.is_none() {
-                self.next_status = now + STATUS_INTERVAL;
-                self.cluster.overtime.status.set(Some(self.driver.status()));
-            }
+            self.show_status(now);
             if self.driver.is_idle() || self.is_over(now) {
                 return Ok(Pause::Done);
             } else if self.cluster.context.events.has_news() || self.driver.is_between_steps(now) {
@@ -306,6 +302,22 @@ impl Run<'_, '_> {
                 }
                 stepped = self.cluster.step() => stepped?,
             }
+        }
+    }
+
+    fn show_status(&mut self, now: Nanos) {
+        if let Some(status) = self.cluster.commands.take_status() {
+            self.cluster.overtime.status.set(Some(status));
+            if let Some(Checkpoints { host, .. }) = &mut self.checkpoints {
+                host.show(status);
+            }
+        } else if now >= self.next_status
+            && self.checkpoints.is_none()
+            && !self.plan.target.is_test()
+        {
+            // Counting the faults is too costly for each event.
+            self.next_status = now + STATUS_INTERVAL;
+            self.cluster.overtime.status.set(Some(self.driver.status()));
         }
     }
 

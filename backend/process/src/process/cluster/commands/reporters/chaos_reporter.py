@@ -41,6 +41,12 @@ class Reporter:
     def pytest_sessionstart(self) -> None:
         self.emit()
 
+    def pytest_collection_modifyitems(self, config: Any, items: "list[Any]") -> None:
+        only = [item for item in items if item.nodeid == os.environ.get("CHAOS_ONLY_TEST")]
+        if only:
+            config.hook.pytest_deselected(items=[item for item in items if item not in only])
+            items[:] = only
+
     def pytest_sessionfinish(self, session: Any, exitstatus: int) -> None:
         # 2 is an interruption, also by an error in the collection, and 3 an internal error.
         is_cut_short = len(self.started) < session.testscollected or (session.testsfailed > 0 and not self.started)

@@ -1,0 +1,95 @@
+//! The part of the search that a verification needs: faults at the I/O points that a fix has added.
+//!
+//! A fix for lost data writes to files in new ways, and each of those can have a crash window of its own. The
+//! counterexample knows nothing of them, and new runs reach one only by chance.
+
+use super::generators::points;
+use super::ledger::Status;
+use super::listed::role_of;
+use super::schedule::Schedule;
+use super::state::{Key, State};
+use super::{MIN_RUNS, Progress, RunResult, Scope, Search, Slot, feedback};
+use crate::experiment::{Spent, vary};
+use crate::facts::machine_log::Sighting;
+use crate::finding::Case;
+use crate::plan::{Boot, Machine, Plan};
+use crate::workload::Workload;
+use crate::world::WorldKind;
+use std::collections::BTreeSet;
+
+/// What the failing program has reached.
+#[derive(Clone)]
+pub struct PointsBefore {
+    /// With only the faults that the finding needs.
+    pub workload: Workload,
+    pub reached: Vec<Sighting>,
+}
+
+pub(crate) struct NewPoints {
+    search: Search,
+    known: BTreeSet<Key>,
+    /// Each run has its boot and its date.
+    counterexample: Plan,
+    /// That of the next run. From [`MIN_RUNS`] on, a search proposes only what is pending.
+    index: u64,
+}
+
+impl NewPoints {
+    /// None if no fault of the finding can wait for a point.
+    pub(crate) fn new(before: &PointsBefore, counterexample: &Plan) -> Option<NewPoints> {
+        let mut workload = before.workload.clone();
+        // An episode waits until the cluster is healthy, so the usual interval between faults does not matter.
+        for source in &mut workload.faults {
+            (source.has_default_interval, source.has_default_length) = (true, true);
+        }
+        let key = |seen: &Sighting| (role_of(&workload, seen.node), seen.feature.clone());
+        let state =
+            State::new(&workload, WorldKind::Exact, Scope { is_auto: true, ..Scope::WHOLE });
+        let schedule = Schedule(vec![points::open(&state, 1)?]);
+        Some(NewPoints {
+            search: Search::with(state, schedule),
+            known: before.reached.iter().map(key).collect(),
+            counterexample: counterexample.clone(),
+            index: MIN_RUNS,
+        })
+    }
+
+    /// Takes any execution of the present program. That of a proposal must come before the next proposal.
+    pub(crate) fn observe(&mut self, case: &Case) {
+        let workload = &self.search.state.workload;
+        let mut reached = feedback(&case.plan, &case.execution);
+        reached.retain(|seen| {
+            (1..=workload.nodes).contains(&seen.node.0)
+                && !self.known.contains(&(role_of(workload, seen.node), seen.feature.clone()))
+        });
+        let mut progress = Progress::default();
+        progress.measure(case);
+        progress.conclude(case.status(), Spent::default());
+        let result = RunResult { plan: case.plan.clone(), reached, progress, failures: Vec::new() };
+        self.search.fold(self.index - 1, Some(result));
+    }
+
+    /// None once each new point has had its faults.
+    pub(crate) fn propose(&mut self) -> Option<Plan> {
+        while self.search.state.ledger.runs(Status::Pending) > 0 {
+            let seed = vary::seed(self.counterexample.seed, &format!("new points {}", self.index));
+            let slot = Slot { index: self.index, seed };
+            self.index += 1;
+            if let Some(plan) = self.search.propose(slot) {
+                let mut plan = plan.with_boot(Boot::of(&self.counterexample).seed);
+                if let Some(boot) = &mut plan.boot {
+                    boot.disks = boot.disks.max(self.search.disks());
+                }
+                let start = Machine::of(&self.counterexample).ordinary_start;
+                let machine = Machine::ordinary(&plan, start);
+                return Some(plan.on(machine));
+            }
+        }
+        None
+    }
+
+    /// The number of faults whose point no run has reached again.
+    pub(crate) fn missed(&self) -> u64 {
+        self.search.state.ledger.count(Status::Missed)
+    }
+}

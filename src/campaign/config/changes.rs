@@ -1,0 +1,177 @@
+//! What has changed since a failure, and whether that can be its fix.
+
+use super::origin;
+use super::sources::{Edit, Root, Sources, Toolchain, modified};
+use chaos::plan::TargetPlan;
+use chaos::plan::template::TestPlan;
+use chaos::targets::Targets;
+use chaos::text::listed;
+use serde_json::{Map, Value};
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+
+pub const NOTHING_CHANGED: &str = "nothing has changed since the failure";
+
+/// What an exact run has opened. Other runs do not record that.
+#[derive(Default)]
+pub struct Inputs {
+    pub opened: Vec<PathBuf>,
+    /// Those whose content differs now.
+    pub changed: Vec<PathBuf>,
+}
+
+pub struct Changes {
+    /// The keys of the target that differ, as a plan names them.
+    keys: BTreeSet<String>,
+    files: BTreeMap<PathBuf, Edit>,
+    /// None if the project is too large to record.
+    sources: Option<Sources>,
+    /// What the failing run opened, and what the present commands name.
+    used: BTreeSet<PathBuf>,
+    /// The test programs that `go test` or `cargo test` has just built.
+    rebuilt: BTreeSet<PathBuf>,
+}
+
+impl Changes {
+    /// `folder` has the run that failed with the target `saved`.
+    pub fn since(
+        folder: &Path,
+        (saved, present): (&TargetPlan, &TargetPlan),
+        inputs: &Inputs,
+        targets: &Targets,
+    ) -> Changes {
+        let (root, sources) = (Root::find(), Sources::scan(present, targets, None));
+        let mut files = sources.as_ref().map(|now| now.edits_since(folder)).unwrap_or_default();
+        let opened: BTreeSet<_> = inputs.opened.iter().map(|path| root.name(path)).collect();
+        // These are known by their content, so a build that changes nothing does not count.
+        files.retain(|path, _| !opened.contains(path));
+        for path in &inputs.changed {
+            if !path.iter().any(|part| part == "__pycache__") {
+                let edit = if path.exists() { Edit::Changed } else { Edit::Removed };
+                files.insert(root.name(path), edit);
+            }
+        }
+        let named = root.named_by(origin::commands(present));
+        let mut rebuilt = BTreeSet::new();
+        for test in [saved, present].into_iter().filter_map(built_test) {
+            // Go's programs are in the cache of chaos, and Cargo's in the project.
+            let is_cargo = test.built_by[0].ends_with("cargo");
+            rebuilt.extend(root.named_by([&test.run]).into_iter().filter(|path| {
+                path.is_absolute() || (is_cargo && Toolchain::of_program(path).is_some())
+            }));
+        }
+        let (before, now) = (keys(saved), keys(present));
+        let names = before.keys().chain(now.keys());
+        let mut keys: BTreeSet<_> =
+            names.filter(|name| before.get(*name) != now.get(*name)).cloned().collect();
+        let count = files.len();
+        files.retain(|path, _| !rebuilt.contains(path));
+        if files.len() < count {
+            keys.insert(TEST.to_owned());
+        }
+        if built_test(present).is_none() && keys.remove(TEST) {
+            keys.insert("test.run".to_owned());
+        }
+        Changes { keys, files, sources, used: &opened | &named, rebuilt }
+    }
+
+    /// Each as a clause.
+    pub fn all(&self) -> Vec<String> {
+        let mut all = Vec::new();
+        for key in self.keys.iter().filter(|key| ![TEST, IMAGES].contains(&key.as_str())) {
+            all.push(format!("`{key}` of the target changed"));
+        }
+        // The user's own files come first, because a long list is cut short.
+        let mut files = Vec::from_iter(&self.files);
+        files.sort_by_key(|(path, edit)| (path.is_absolute(), **edit != Edit::Changed));
+        for (path, edit) in files {
+            let verb = match edit {
+                Edit::Changed => "changed",
+                Edit::Added => "is new",
+                Edit::Removed => "was removed",
+            };
+            all.push(format!("`{}` {verb}", path.display()));
+        }
+        for (key, clause) in [(TEST, "the test programs changed"), (IMAGES, "the images changed")] {
+            all.extend(self.keys.contains(key).then(|| clause.to_owned()));
+        }
+        all
+    }
+
+    /// Why the present program cannot count as fixed, however many runs pass.
+    pub fn objection(&self) -> Option<String> {
+        let is_edit = |(path, edit): (&PathBuf, &Edit)| {
+            let is_relevant = *edit != Edit::Added || Toolchain::of_source(path).is_some();
+            is_relevant && Toolchain::of_program(path).is_none()
+        };
+        let has_other_programs = self.keys.contains(TEST)
+            || self.files.keys().any(|path| Toolchain::of_program(path).is_some());
+        if self.keys.is_empty() && self.files.is_empty() {
+            // Without a list of its inputs or of its files, nothing is known about a run.
+            let is_known =
+                self.sources.is_some() || self.used.iter().any(|path| path.is_relative());
+            is_known.then(|| NOTHING_CHANGED.to_owned())
+        } else if has_other_programs
+            && self.sources.is_some()
+            && self.keys.iter().all(|key| key == TEST)
+            && !self.files.iter().any(is_edit)
+        {
+            Some(format!(
+                "{}, but no file of the project was edited, so the build differs from that of the failure",
+                listed(&self.all())
+            ))
+        } else {
+            None
+        }
+    }
+
+    /// The programs of the project that are older than an edit of their language, each with the newest source.
+    pub fn stale_programs(&self) -> Vec<(&Path, &Path)> {
+        // A run that reads a source compiles or interprets it.
+        let is_compiled = |path: &&PathBuf| !self.used.contains(*path);
+        let edited: BTreeSet<_> = self
+            .files
+            .keys()
+            .filter(is_compiled)
+            .filter_map(|path| Toolchain::of_source(path))
+            .collect();
+        let mut stale = Vec::new();
+        for program in self.used.difference(&self.rebuilt) {
+            let Some(toolchain) = Toolchain::of_program(program).filter(|own| edited.contains(own))
+            else {
+                continue;
+            };
+            let sources = self.sources.iter().flat_map(Sources::paths).filter(is_compiled);
+            let newest = sources
+                .filter(|path| Toolchain::of_source(path) == Some(toolchain))
+                .filter(|path| !is_go_test(path) || program.extension() == Some("test".as_ref()))
+                .max_by_key(|path| modified(path));
+            if let Some(source) = newest.filter(|source| modified(source) > modified(program)) {
+                stale.push((&**program, &**source));
+            }
+        }
+        stale
+    }
+}
+
+/// The keys of a plan's target that a build changes.
+const TEST: &str = "test";
+const IMAGES: &str = "pinned";
+
+/// None unless chaos builds the test programs.
+fn built_test(target: &TargetPlan) -> Option<&TestPlan> {
+    target.server.as_ref()?.test.as_ref().filter(|test| !test.built_by.is_empty())
+}
+
+/// Go compiles such a file only into a test program.
+fn is_go_test(path: &Path) -> bool {
+    path.to_string_lossy().ends_with("_test.go")
+}
+
+fn keys(target: &TargetPlan) -> Map<String, Value> {
+    let Ok(Value::Object(mut keys)) = serde_json::to_value(target) else { return Map::new() };
+    if let Some(Value::Object(of_server)) = keys.remove("server") {
+        keys.extend(of_server);
+    }
+    keys
+}
