@@ -43,4 +43,5 @@ runs:
       run: |
         python3 -I -c 'import os, shlex; [print(word, end="\0") for word in shlex.split(os.environ["ARGS"].replace("\\\n", ""))]' >"$RUNNER_TEMP/chaos-args"
         mapfile -d '' args <"$RUNNER_TEMP/chaos-args"
-        chaos run $WORKLOAD "${args[@]}"
+        # A cancellation signals only the step's own process.
+        exec chaos run $WORKLOAD "${args[@]}"

@@ -1,45 +1,14 @@
-//! Keeps what may be a secret out of saved runs and reports.
+//! Keeps what may be a secret out of the requests and responses that a report quotes.
 //!
-//! A value is a secret by its origin: the environment, or a response to `setup`. Those are [searched] for in
-//! all that a run stores. Requests and responses are also [redacted] by the names of their fields, which covers secrets
-//! of unknown origin.
+//! The [known secrets](chaos::known_secrets) are hidden in the whole run later. This also covers those of unknown origin,
+//! by the names of their fields.
 
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD_NO_PAD;
 use chaos::secret_names;
 pub use chaos::secret_names::is_secret;
 use chaos::secrets::{hidden, replaced};
-use std::collections::BTreeSet;
 
 /// Shorter values occur by chance.
 const SHORTEST: usize = 4;
-/// The same for logs and all other text of a run,
-const SHORTEST_IN_LOGS: usize = 8;
-/// and for lowercase words there, such as `postgres` and `production`.
-const SHORTEST_WORD: usize = 16;
-
-/// The texts to hide for these values: each by itself, without a scheme such as `Bearer`, and inside Base64.
-pub fn searched(values: &[String]) -> Vec<String> {
-    let mut texts = BTreeSet::new();
-    for value in values {
-        let bare = ["Bearer ", "Basic ", "Token "].iter().find_map(|it| value.strip_prefix(it));
-        let value = bare.unwrap_or(value).trim().trim_matches('"');
-        let is_word = value.bytes().all(|byte| byte.is_ascii_lowercase());
-        if value.len() >= if is_word { SHORTEST_WORD } else { SHORTEST_IN_LOGS } {
-            texts.insert(value.to_owned());
-        }
-        if value.len() >= SHORTEST_IN_LOGS {
-            texts.extend((0..3).map(|offset| in_base64(value, offset)));
-        }
-    }
-    texts.into_iter().collect()
-}
-
-/// The characters of Base64 that depend only on a value which follows `offset` other bytes.
-fn in_base64(value: &str, offset: usize) -> String {
-    let encoded = STANDARD_NO_PAD.encode(" ".repeat(offset) + value);
-    encoded[(offset * 8).div_ceil(6)..(offset + value.len()) * 8 / 6].to_owned()
-}
 
 /// Hides these values, the users of URLs, and values that follow a secret name as in `name=value` or `"name": "value"`.
 pub fn redacted(text: &str, values: &[String]) -> String {
@@ -50,7 +19,7 @@ pub fn redacted(text: &str, values: &[String]) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::{Engine, STANDARD_NO_PAD, hidden, redacted, searched};
+    use super::redacted;
     use proptest::prelude::*;
     use proptest::test_runner::RngSeed;
 
@@ -68,23 +37,6 @@ mod tests {
             ("invalid token: hunter2 is 1", "invalid token: *** is 1"),
         ] {
             assert_eq!(redacted(text, &["hunter2".to_owned(), "1".to_owned()]), expected);
-        }
-    }
-
-    #[test]
-    fn short_values_and_plain_words_stay_in_logs() {
-        let secrets = searched(&["1", "5432", "postgres", "Bearer abcd-123"].map(str::to_owned));
-        assert_eq!(hidden("n1 postgres:5432 abcd-123", &secrets), "n1 postgres:5432 ***");
-    }
-
-    #[test]
-    fn a_password_is_hidden_in_basic_authentication() {
-        let secrets = searched(&["swordfish".to_owned()]);
-        for (user, shown) in [("a", "YTp***g"), ("ab", "YWI6***"), ("abc", "YWJjOn***A")] {
-            assert_eq!(
-                hidden(&STANDARD_NO_PAD.encode(format!("{user}:swordfish")), &secrets),
-                shown
-            );
         }
     }
 

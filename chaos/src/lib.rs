@@ -43,7 +43,7 @@ pub use {
         targets, vocabulary,
     },
     chaos_run::{driver, nemesis, world},
-    chaos_text::{secret_names, secrets, text},
+    chaos_text::{known_secrets, secret_names, secrets, text},
     chaos_workload as workload,
 };
 

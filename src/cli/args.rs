@@ -172,7 +172,7 @@ pub(super) struct TestArgs {
     /// The command fails if it takes longer than this, in virtual time [default: a minute more than Go's own limit, or 11m]
     #[arg(long, value_name = "TIME")]
     pub(super) timeout: Option<chaos_node::Nanos>,
-    /// Set a variable for the command; with only a name, pass yours on without saving its value; can be repeated
+    /// Set a variable for the command, or with only a name pass yours on as a secret; can be repeated
     #[arg(short, long, value_name = "NAME[=VALUE]")]
     pub(super) env: Vec<String>,
     /// Read the results from the JUnit XML that the command writes to this path or glob
@@ -184,6 +184,9 @@ pub(super) struct TestArgs {
     /// Run in real time, where failures do not reproduce
     #[arg(long)]
     pub(super) real_time: bool,
+    /// In real time, let the command write to the working directory itself, not to a private view of it
+    #[arg(long)]
+    pub(super) write_through: bool,
     /// Print a line for every run, and every test in the table
     #[arg(short, long)]
     pub(super) verbose: bool,
@@ -273,7 +276,7 @@ pub(super) struct ReplayArgs {
     #[arg(long)]
     pub(super) rebuild: bool,
     /// Set a variable for test commands, such as one that turns on their debug output; can be repeated
-    #[arg(short, long, value_name = "NAME=VALUE", conflicts_with = "until")]
+    #[arg(short, long, value_name = "NAME[=VALUE]", conflicts_with = "until")]
     pub(super) env: Vec<String>,
     /// At the end, print the events of the first failing run, one column per node
     #[arg(long)]

@@ -9,8 +9,10 @@
 //! messages.jsonl a header, then the messages between nodes, if they were recorded
 //! traffic.pcapng the packets between real nodes, if they were captured
 //! nodes/n1/      stderr.log, and notes.log with the node's notes and roles
+//! written/       in real time, the files that it wrote to the working directory; written.txt lists them
 //! report.html    the page
 //! finding.json   for a counterexample, how often it fails under other schedules
+//! sources.json   for a counterexample, the hashes of the project's files
 //! why.json       what `chaos why` found, if it ran
 //! shrunk/        the same for the smallest case that was found, if the run was shrunk
 //! ```
@@ -26,10 +28,12 @@ use crate::record::{SavedFailure, ShrunkRun, Status};
 use crate::why::Finding;
 use chaos::check::{Outcome, foremost};
 use chaos::facts::capture::Capture;
+use chaos::facts::written::{self, Change, Written};
 use chaos::facts::{Recorded, compat};
 use chaos::plan::by_session;
 use chaos::plan::{PLAN_VERSION, Plan};
 use chaos::story::Run;
+use chaos::text::one_line;
 use chaos::world::WorldKind;
 use chaos_checker::Event;
 use chaos_node::{Nanos, NodeId};
@@ -196,8 +200,30 @@ fn write_files(folder: &Path, run: &Run<'_>) -> Result<(), FolderError> {
         put(&own, "stderr.log", |out| out.write_all(node.stderr.as_bytes()))?;
         put(&own, "notes.log", |out| notes(out, id, run))
     }));
+    written.push(working_directory(folder, &execution.facts.written));
     written.push(put(folder, PAGE, |out| out.write_all(html::run_page(run).as_bytes())));
     written.into_iter().collect()
+}
+
+fn working_directory(folder: &Path, written: &Written) -> Result<(), FolderError> {
+    if written.0.is_empty() {
+        return Ok(());
+    }
+    let mut list = String::new();
+    for (path, change) in &written.0 {
+        let remark = match change {
+            Change::Content(bytes) => {
+                let file = folder.join(written::FOLDER).join(path);
+                file.parent().map_or(Ok(()), create)?;
+                fs::write(&file, bytes).map_err(refused(&file))?;
+                format!("{} bytes", bytes.len())
+            }
+            Change::TooLarge(size) => format!("{size} bytes, too large to keep"),
+            Change::Removed => "removed".to_owned(),
+        };
+        list += &format!("{}: {remark}\n", one_line(path));
+    }
+    put(folder, "written.txt", |out| out.write_all(list.as_bytes()))
 }
 
 /// Links the page of a run and that of its counterexample in the folder `case` to each other, unless shrinking removed nothing.

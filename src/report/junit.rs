@@ -1,9 +1,9 @@
 //! A campaign as JUnit XML, which every CI server reads.
 //!
 //! A test suite is a workload, and a test case is one of its properties, so names stay the same from one
-//! campaign to the next. A second finding of a property is another test case, named by its kind or its id, and
-//! an accepted one is skipped. Unknown is an error, never a success. The output of a suite
-//! lists its diagnostics and its times to recover.
+//! campaign to the next. A failing test of the user's, or a second finding of a property, is another test case, named by
+//! its kind or its id. An accepted finding is skipped. Unknown is an error, never a success, and so is an incomplete
+//! campaign. The output of a suite lists its diagnostics and its times to recover.
 
 use super::{file, recoveries, words};
 use crate::record::{
@@ -129,9 +129,14 @@ fn diagnosed(diagnostics: &[Reported<'_>], end: &CampaignEnd) -> Vec<TestCase> {
             status.set_message(message.as_str());
             cases.push(TestCase::new(text::one_line(test).as_ref(), status));
         }
-        if reported.severity == Severity::Unknown {
+        if reported.severity == Severity::Unknown
+            || matches!(reported.diagnostic, Diagnostic::ShardsMissing { .. })
+        {
             reasons.push(message);
         }
+    }
+    if end.interrupted && reasons.is_empty() {
+        reasons.push("the campaign was interrupted before its last run".to_owned());
     }
     if let Some(first) = reasons.first() {
         let mut status = TestCaseStatus::non_success(NonSuccessKind::Error);
@@ -165,7 +170,7 @@ fn judged(
     let new = || findings.iter().filter(|it| it.state == State::New);
     for finding in new().filter(|it| it.failure.property() == Some(property)) {
         let name = match kinds.insert(&finding.failure.kind) {
-            true if cases.is_empty() => property.to_string(),
+            true if cases.is_empty() && property != Property::TESTS => property.to_string(),
             true => finding.failure.kind.clone().into(),
             false => finding.id.to_string(),
         };

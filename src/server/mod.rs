@@ -19,9 +19,9 @@ pub use roles::addresses_of;
 pub(crate) use rules::preview;
 
 use crate::platform::antithesis;
-use crate::secrets;
 use chaos::crash_reports::matching_form;
 use chaos::election;
+use chaos::known_secrets::KnownSecrets;
 use chaos::plan::TargetPlan;
 use chaos::plan::own::NO_API;
 use chaos::plan::server::{ClientRules, Mistake, NAME, PYTHON_UNBUFFERED, ServerPlan, User};
@@ -339,19 +339,27 @@ impl System for Server {
     }
 
     fn secrets(&self, cluster: &[Place]) -> Vec<String> {
-        // A test command inherits the settings of its toolchain, which its stack traces and test names contain.
-        if self.plan.test.is_some() {
-            return Vec::new();
+        let mut known = KnownSecrets::default();
+        for name in self.plan.variables() {
+            if let Some(value) = variable(name).filter(|value| !is_existing_path(value)) {
+                known.add_variable(name, &value);
+            }
         }
-        let mut values: Vec<_> = self.plan.variables().filter_map(variable).collect();
-        values.retain(|value| !is_existing_path(value));
-        values.extend(cluster.first().map(|at| self.ids.issued(at)).unwrap_or_default());
-        secrets::searched(&values)
+        let headers = self.plan.http().into_iter().flat_map(|rules| &rules.headers);
+        for (name, value) in headers.chain(self.plan.test.iter().flat_map(|test| &test.variables)) {
+            if !value.contains("${") {
+                known.add_named(name, value);
+            }
+        }
+        for value in cluster.first().map(|at| self.ids.issued(at)).unwrap_or_default() {
+            known.add(&value);
+        }
+        known.into_texts()
     }
 
     fn connect<'a>(&'a self, to: &'a Place) -> Promise<'a, io::Result<Box<dyn Client>>> {
         match &self.plan.client {
-            ClientRules::Redis => redis::connect(to),
+            ClientRules::Redis => redis::connect(&self.plan, to),
             ClientRules::Maelstrom => maelstrom::connect(self.api, to),
             ClientRules::Http(_) => {
                 let cluster = Vec::from_iter(to.nodes().map(|node| to.of(node)));

@@ -1,9 +1,12 @@
 //! Operations of a server that speaks the protocol of Redis.
 
-use chaos_connection::resp::{Connection, Frame, text};
-use chaos_node::{KEY_VALUE, Profile, Reply, Request, Value};
+use chaos::plan::LeaderHints;
+use chaos::plan::server::ServerPlan;
+use chaos_connection::resp::{Connection, Frame, NotExecuted, text};
+use chaos_node::{KEY_VALUE, NodeId, Profile, Reply, Request, Value};
 use chaos_system::{Client, Place, Promise};
 use std::io;
+use std::net::SocketAddr;
 
 /// The command of an operation.
 pub(super) fn command(f: &str) -> Option<&'static str> {
@@ -23,14 +26,26 @@ pub(super) fn check(api: &Profile) -> Result<(), String> {
     }
 }
 
-pub(super) fn connect(to: &Place) -> Promise<'_, io::Result<Box<dyn Client>>> {
-    Box::pin(async {
+pub(super) fn connect<'a>(
+    plan: &ServerPlan,
+    to: &'a Place,
+) -> Promise<'a, io::Result<Box<dyn Client>>> {
+    let hints = LeaderHints::new(plan, &to.addresses, to.port(0));
+    let ports = to.nodes().map(|node| plan.port_of(node).unwrap_or(to.port(0)));
+    let nodes = to.addresses.iter().zip(ports).map(|(ip, port)| (*ip, port).into()).collect();
+    Box::pin(async move {
         let connection = Connection::open(to.socket(0)).await?;
-        Ok(Box::new(RedisClient(connection)) as Box<dyn Client>)
+        Ok(Box::new(RedisClient { connection, node: to.node, hints, nodes }) as Box<dyn Client>)
     })
 }
 
-struct RedisClient(Connection);
+struct RedisClient {
+    connection: Connection,
+    node: NodeId,
+    hints: LeaderHints,
+    /// The addresses of all nodes, n1 first.
+    nodes: Vec<SocketAddr>,
+}
 
 impl Client for RedisClient {
     fn call<'a>(&'a mut self, request: &'a Request) -> Promise<'a, io::Result<Reply>> {
@@ -42,14 +57,39 @@ impl Client for RedisClient {
             let (key, value) = (op.key.plain(), op.value.plain());
             let words = [command, &key, &value];
             let words = if op.value == Value::Nil { &words[..2] } else { &words[..] };
-            Ok(reply(&op.f, &self.0.command(words).await?))
+            let mut frame = self.connection.command(words).await?;
+            if let Some(NotExecuted::Ask(address)) = not_executed(&frame)
+                && let Some(mut importing) = self.ask(address).await
+            {
+                frame = importing.command(words).await?;
+            }
+            Ok(match not_executed(&frame) {
+                Some(NotExecuted::Moved(address)) => {
+                    Reply::Redirect(self.hints.resolve(address, self.node))
+                }
+                Some(_) => Reply::Redirect(None),
+                None => reply(&op.f, &frame),
+            })
         })
     }
 }
 
+impl RedisClient {
+    /// A connection on which the node that imports a slot accepts one command for it.
+    async fn ask(&mut self, address: &str) -> Option<Connection> {
+        let node = self.hints.resolve(address, self.node)?;
+        let mut connection =
+            Connection::open(*self.nodes.get(usize::from(node.0) - 1)?).await.ok()?;
+        connection.command(&["ASKING"]).await.ok().map(|_| connection)
+    }
+}
+
+fn not_executed(frame: &Frame) -> Option<NotExecuted<'_>> {
+    if let Frame::Error(error) = frame { NotExecuted::of(error) } else { None }
+}
+
 fn reply(f: &str, frame: &Frame) -> Reply {
     match frame {
-        Frame::Error(error) if error.starts_with("READONLY") => Reply::Redirect(None),
         Frame::Error(error) => Reply::Info(error.clone()),
         Frame::Null => Reply::Ok(Value::Nil),
         found if f == "get" => match text(found) {

@@ -1,5 +1,7 @@
 //! No stored file and no output has a variable, or what a login returned.
 
+mod planted;
+
 use crate::cli_support::{Ended, Home, repository};
 use std::fs;
 use std::process::Command;

@@ -1,6 +1,7 @@
 //! `chaos test`.
 
 use crate::cli_support::{Ended, Home, names};
+use crate::diagnostics::codes;
 use std::fs;
 
 /// The test about the order of a map fails in half of the runs. One of its failures is replayed ten times.
@@ -89,7 +90,7 @@ fn real_time_warns_and_leaves_the_directory_alone() {
     let home = Home::new();
     let ended =
         shell(&home, "--real-time --junit reports/j.xml", "[ ! -e made ] && touch made").code(0);
-    assert!(ended.err.contains("failures will not reproduce"), "{ended}");
+    assert!(ended.words().contains("[nothing-varied]"), "{ended}");
     assert!(ended.last_line().starts_with("✓ 2 runs valid"), "{ended}");
     assert_eq!(names(home.path()), [".cache", "reports"]);
     assert!(home.path().join("reports/j.xml").exists());
@@ -284,5 +285,60 @@ fn any_runner_can_give_junit_xml() {
         let ended =
             shell(&home, &format!("--real-time --test-results {pattern}"), script).code(code);
         assert!(ended.words().contains(words), "{script}: {ended}");
+    }
+}
+
+#[test(needs(Namespaces, Mounts))]
+fn a_missing_kernel_is_a_warning_that_can_be_denied() {
+    let home = Home::new();
+    let test = |flags: &[&str]| {
+        let line = ["test", "-n1", "--deny-warnings", "--format=json"];
+        let mut command =
+            home.command(&[&line, flags, &["--", r"printf 'ok 1 - a\n1..1\n'"]].concat());
+        Ended::from(command.env("CHAOS_KERNEL", "none").output().unwrap())
+    };
+    assert_eq!(codes(&test(&[]).code(2)), ["unknown no-kernel"]);
+    assert_eq!(codes(&test(&["--real-time"]).code(0)), ["note nothing-varied"]);
+}
+
+#[test(needs(Namespaces, Mounts))]
+fn a_race_report_of_a_child_process_fails_its_test() {
+    let home = Home::new();
+    let script = |line| {
+        format!(
+            "echo '=== RUN   TestA'; sh -c 'echo \"{line}\"' >&2; echo '--- PASS: TestA (0.00s)'"
+        )
+    };
+    shell(&home, "--real-time", &script("no race")).code(0);
+    for report in ["WARNING: DATA RACE", "WARNING: ThreadSanitizer: data race (pid=7)"] {
+        let failed = shell(&home, "--real-time --junit j.xml", &script(report)).code(1);
+        assert!(failed.out.contains("✗ TestA failed in 2 of 2 runs"), "{failed}");
+        let junit = fs::read_to_string(home.path().join("j.xml")).unwrap();
+        assert!(junit.contains(r#"<testcase name="tests: TestA""#), "{junit}");
+    }
+}
+
+#[test(slow, needs(Namespaces, Mounts, Program("go")))]
+fn a_profile_of_go_keeps_its_content() {
+    let home = Home::like("examples/flaky/go");
+    home.write("cover.out", "mine");
+    home.uncached("test -n 1 --real-time -- go test -run NoSuchTest -coverprofile cover.out", &[])
+        .code(2);
+    assert_eq!(fs::read_to_string(home.path().join("cover.out")).unwrap(), "mine");
+}
+
+#[test(slow, needs(Kernel, PythonModule("pytest")))]
+fn trials_run_only_the_failing_test_unless_it_needs_another() {
+    for (check, runs_both) in [("False", false), ("not done", true)] {
+        let home = Home::new();
+        let tests = format!(
+            "done = []\ndef test_first(): done.append(1)\ndef test_second(): assert {check}\n"
+        );
+        home.write("test_a.py", &tests);
+        home.uncached("test -n 1 --seed 1 -- /usr/bin/python3 -m pytest", &[]).code(1);
+        let run = home.campaign("reports").join("runs/1");
+        let shrunk = [run.join("shrunk"), run].into_iter().find(|folder| folder.exists()).unwrap();
+        let log = fs::read_to_string(shrunk.join("nodes/n1/stderr.log")).unwrap();
+        assert_eq!(log.contains("1 passed"), runs_both, "{log}");
     }
 }

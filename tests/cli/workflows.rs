@@ -2,12 +2,12 @@
 //! and the line for `git bisect`. They are read from their files and run with this program and smaller
 //! campaigns.
 
-use crate::cli_support::{Ended, Home, program, repository};
+use crate::cli_support::{Ended, Home, eventually, program, repository};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
-use std::process::Command;
+use std::process::{Command, Stdio};
 
 #[derive(Deserialize)]
 struct Workflow {
@@ -159,6 +159,31 @@ fn run_the_action(home: &Home, step: &str) {
         let file = home.path().join("temp/chaos/share").join(file);
         assert!(fs::metadata(&file).is_ok_and(|file| file.len() > 1000), "{}", file.display());
     }
+}
+
+/// GitHub signals only the process of a cancelled step.
+#[test(needs(Python))]
+fn a_cancelled_step_of_the_action_reports_its_runs() {
+    let home = Home::with("target: raft\nnodes: 3");
+    let action = fs::read_to_string(repository("action.yml")).unwrap();
+    let (_, step) = action.rsplit_once("run: |").unwrap();
+    let path =
+        format!("{}:{}", program().parent().unwrap().display(), std::env::var("PATH").unwrap());
+    let mut bash = Command::new("bash");
+    bash.args(["-e", &home.write("step.sh", step).to_string_lossy()]).current_dir(home.path());
+    bash.envs([("PATH", &*path), ("WORKLOAD", "w.yaml"), ("RUNNER_TEMP", ".")]);
+    bash.env("ARGS", "--sim --budget 3m --junit junit.xml");
+    let child = bash.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+    eventually("a finished run", || {
+        let mut campaigns =
+            fs::read_dir(home.path().join("reports")).into_iter().flatten().flatten();
+        campaigns
+            .any(|own| own.path().join("runs.jsonl").metadata().is_ok_and(|file| file.len() > 0))
+    });
+    shell(&home, &format!("kill -INT {}", child.id()), &[]).code(0);
+    Ended::from(child.wait_with_output().unwrap()).code(130);
+    let junit = fs::read_to_string(home.path().join("junit.xml")).unwrap();
+    assert!(junit.contains("linearizable") && junit.contains("was interrupted"), "{junit}");
 }
 
 /// The fourth of six commits introduces a bug.

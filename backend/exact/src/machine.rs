@@ -405,7 +405,12 @@ impl Machine {
                 && let Some(length) = rest.iter().position(|byte| *byte == STATUS)
                 && let Ok(status) = serde_json::from_slice(&rest[..length])
             {
-                self.status = status;
+                // A checkpoint knows only the phase of the driver.
+                if matches!(status, RunStatus::Test(_))
+                    || !matches!(self.status, RunStatus::Test(_))
+                {
+                    self.status = status;
+                }
                 output.drain(known..known + length + 2);
             }
         }

@@ -6,7 +6,8 @@
 //! format              `chaos pack 1`
 //! run/host-files.txt  the other files that the guest opened, which the pack does not contain
 //! run/…               the run's folder
-//! blobs/…, trees/…    the manifest and the images of its containers, by their digests
+//! manifest            that of its containers, if it lacks the secrets of the environment
+//! blobs/…, trees/…    any other manifest and the images of its containers, by their digests
 //! chaos, linux        the build
 //! ```
 //!
@@ -32,6 +33,7 @@ pub const EXTENSION: &str = "chaospack";
 pub const HOST_FILES: &str = "host-files.txt";
 
 const FORMAT: (&str, &str) = ("format", "chaos pack 1\n");
+const MANIFEST: &str = "manifest";
 /// The most bytes that a pack unpacks to.
 const MAX_SIZE: u64 = 16 << 30;
 /// The most bytes of a blob, which is read into memory.
@@ -82,7 +84,12 @@ pub fn write(
     let mut trees = Vec::new();
     if let Some((store, pinned)) = pinned {
         let (manifest, own) = (Manifest::load(store, pinned)?, Manifest::digest(pinned)?);
-        for digest in manifest.support.values().chain([&own]) {
+        let is_whole = manifest.from_environment.is_empty();
+        if !is_whole {
+            let packed = manifest.to_packed()?;
+            append(MANIFEST, packed.len() as u64, &mut &packed[..])?;
+        }
+        for digest in manifest.support.values().chain(is_whole.then_some(&own)) {
             let blob = store.blob(digest)?;
             append(&format!("blobs/{digest}"), blob.len() as u64, &mut &blob[..])?;
         }
@@ -106,7 +113,7 @@ pub fn unpack(pack: impl Read, folder: &Path, cache: &Cache, store: &Store) -> i
     // Without `raw`, extended headers of any size would be read into memory.
     let mut entries = archive.entries()?.raw(true);
     check_format(entries.next().and_then(Result::ok))?;
-    let (mut room, mut programs) = (MAX_SIZE, Vec::new());
+    let (mut room, mut programs, mut pinned) = (MAX_SIZE, Vec::new(), None);
     let mut expected = [run_files(), vec![HOST_FILES.to_owned()]].concat();
     for entry in entries {
         let mut entry = entry?;
@@ -117,6 +124,11 @@ pub fn unpack(pack: impl Read, folder: &Path, cache: &Cache, store: &Store) -> i
         let digest = |prefix| name.strip_prefix(prefix)?.parse::<Digest>().ok().filter(|_| is_file);
         if let Some(tree) = digest("trees/") {
             store.add_tree(entry, &tree)?;
+            continue;
+        } else if name == MANIFEST && is_file && entry.size() <= MAX_BLOB {
+            let mut packed = Vec::new();
+            entry.read_to_end(&mut packed)?;
+            pinned = Some(store.add_blob(&serde_json::to_vec(&Manifest::from_packed(&packed)?)?)?);
             continue;
         } else if let Some(blob) = digest("blobs/").filter(|_| entry.size() <= MAX_BLOB) {
             let mut bytes = Vec::new();
@@ -145,7 +157,19 @@ pub fn unpack(pack: impl Read, folder: &Path, cache: &Cache, store: &Store) -> i
     if io::copy(&mut archive.into_inner().take(MAX_PADDING), &mut io::sink())? == MAX_PADDING {
         return Err(invalid("unexpected data after the last file".to_owned()));
     }
+    if let Some(pinned) = pinned {
+        repin(&folder.join("plan.json"), &pinned)?;
+    }
     cache.prune(cache.limit, &programs).map(drop)
+}
+
+/// With other secrets, a manifest has another digest. Only that is edited, because the plan may be of a newer chaos.
+fn repin(plan: &Path, pinned: &Digest) -> io::Result<()> {
+    let text = fs::read_to_string(plan)?;
+    match serde_json::from_str::<serde_json::Value>(&text)?["target"]["server"]["pinned"].as_str() {
+        Some(old) => fs::write(plan, text.replace(old, &pinned.to_string())),
+        None => Err(invalid("`run/plan.json` has no containers".to_owned())),
+    }
 }
 
 fn check_format(first: Option<tar::Entry<'_, impl Read>>) -> io::Result<()> {

@@ -29,6 +29,7 @@ use std::process::Command;
 
 /// The user that an ordinary user is, as it sees itself.
 const USER: u32 = 1000;
+const RECURSIVE_BIND: MsFlags = MsFlags::MS_BIND.union(MsFlags::MS_REC);
 
 /// Isolates the process that a command will start.
 pub fn isolate(command: &mut Command, ordinary_user: bool, hosts: Option<&Path>) {
@@ -61,7 +62,7 @@ pub fn cover(command: &mut Command, binds: &[(PathBuf, PathBuf)], folder: &Path)
     let enter = move || -> io::Result<()> {
         unshare(CloneFlags::CLONE_NEWNS)?;
         for (from, to) in &binds {
-            mount(Some(&**from), &**to, None::<&CStr>, MsFlags::MS_BIND, None::<&CStr>)?;
+            mount(Some(&**from), &**to, None::<&CStr>, RECURSIVE_BIND, None::<&CStr>)?;
         }
         // It may have been covered.
         Ok(chdir(&*folder)?)
@@ -91,7 +92,7 @@ impl CoveredThread {
         covered.restore_folders()?;
         unshare(CloneFlags::CLONE_NEWNS)?;
         for (from, to) in binds {
-            mount(Some(from), to, None::<&CStr>, MsFlags::MS_BIND, None::<&CStr>)?;
+            mount(Some(from), to, None::<&CStr>, RECURSIVE_BIND, None::<&CStr>)?;
         }
         Ok(covered)
     }

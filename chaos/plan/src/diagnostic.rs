@@ -470,6 +470,11 @@ diagnostics! {
     => ("the tests ran in real time, so no schedule, clock or other dimension was varied, and failures will not reproduce"),
     fix: "Build the kernel of exact runs with `chaos kernel`, or ask for such runs with `--real-time`";
 
+    /// In real time, a node or a command wrote to the working directory. Only its own run sees that, and no disk fault reaches it.
+    Note "files-written" FilesWritten { path: String }
+    => ("runs wrote to the working directory, for example `{path}`. Your files are unchanged, and a saved run has its own in `written/`"),
+    fix: "Keep a node's data in `$CHAOS_DATA`, which disk faults reach. `--keep` saves every run";
+
     /// Nodes have no network namespaces, so fewer network faults work.
     Warning "no-namespaces" NoNamespaces { detail: String }
     => ("{detail}"),

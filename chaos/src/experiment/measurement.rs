@@ -92,10 +92,11 @@ pub async fn measure(
     let passes =
         |measured: &Measurement| measured.rate.and_then(Rate::passes_needed).unwrap_or(u64::MAX);
     let own = sample(&lab, plan, &signature).await;
-    if let Some(original) = original
+    if let Some(mut original) = original
         && original != own.plan
         && passes(&own) > FEW_PASSES
     {
+        original.select_test(own.plan.only_test());
         let other = sample(&lab, original, &signature).await;
         if passes(&other) < passes(&own) {
             return Measurement { rejected: Some(own.rate.unwrap_or_default()), ..other };

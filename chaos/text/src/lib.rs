@@ -5,6 +5,7 @@
 #![allow(missing_docs, reason = "only the other crates of chaos use it")]
 
 pub mod escapes;
+pub mod known_secrets;
 pub mod secret_names;
 pub mod secrets;
 pub mod text;

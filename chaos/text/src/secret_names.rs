@@ -81,13 +81,21 @@ pub fn places(text: &str) -> Vec<Range<usize>> {
 }
 
 /// The secrets in a variable: its value if its name is that of a secret, or else the passwords in a connection string.
+///
+/// A path such as that of `PASSWORD_FILE` is none, and neither is a default that the name itself contains, as in
+/// `POSTGRES_PASSWORD=postgres`.
 pub fn in_variable<'a>(name: &str, value: &'a str) -> Vec<&'a str> {
+    let name = name.to_ascii_lowercase();
+    let last = name.rsplit('_').next().unwrap_or_default();
+    let is_path =
+        value.starts_with('/') && ["file", "path", "dir", "pwd", "oldpwd"].contains(&last);
     let password = |place: Range<usize>| value[place].splitn(2, ':').last();
-    let mut found = match is_secret(name) {
+    let mut found = match (is_secret(&name) || ["key", "salt"].contains(&last)) && !is_path {
         true => vec![value],
         false => places(value).into_iter().filter_map(password).collect(),
     };
-    found.retain(|it| it.len() >= SHORTEST);
+    let is_user = |secret: &str| value.contains(&format!("//{secret}:"));
+    found.retain(|secret| secret.len() >= SHORTEST && !name.contains(secret) && !is_user(secret));
     found
 }
 

@@ -16,6 +16,35 @@ const LONGEST: usize = 16 << 20;
 /// The longest array that is read. The parser calls itself for each array within an array.
 const LONGEST_ARRAY: usize = 16 << 10;
 
+/// An error that says that the server did not execute a command.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum NotExecuted<'a> {
+    /// The node at this `host:port` has the key's slot.
+    Moved(&'a str),
+    /// The slot is migrating to the node at this `host:port`, which accepts the command once after `ASKING`.
+    Ask(&'a str),
+    /// Another node may accept it, or this one later.
+    Refused,
+}
+
+impl NotExecuted<'_> {
+    /// Reads an error. Its sources are the Redis Cluster specification, `processCommand` in server.c, and
+    /// `scriptVerifyWriteCommandAllow` in script.c.
+    #[must_use]
+    pub fn of(error: &str) -> Option<NotExecuted<'_>> {
+        let mut words = error.split(' ');
+        Some(match words.next()? {
+            "MOVED" => NotExecuted::Moved(words.nth(1).unwrap_or_default()),
+            "ASK" => NotExecuted::Ask(words.nth(1).unwrap_or_default()),
+            "CLUSTERDOWN" | "LOADING" | "MASTERDOWN" | "NOREPLICAS" | "READONLY" | "TRYAGAIN" => {
+                NotExecuted::Refused
+            }
+            _ => return None,
+        })
+    }
+}
+
 /// One connection. Replies have no numbers: after a timeout it must be dropped.
 #[derive(Debug)]
 pub struct Connection {

@@ -307,6 +307,12 @@ pub trait Client {
     #[doc(hidden)]
     fn use_console(&mut self, _console: Box<dyn Console>) {}
 
+    /// Whether the reply of the last call was read from a body that ended only because its connection closed.
+    #[doc(hidden)]
+    fn may_be_truncated(&self) -> bool {
+        false
+    }
+
     /// The HTTP status that decided the last call, if one did.
     fn http_status(&self) -> Option<u16> {
         None

@@ -1,7 +1,7 @@
 //! What has changed since a failure, and whether that can be its fix.
 
 use super::origin;
-use super::sources::{Edit, Root, Sources, Toolchain, modified};
+use super::sources::{Edit, Root, Sources, Toolchain, is_elf, modified};
 use chaos::plan::TargetPlan;
 use chaos::plan::template::TestPlan;
 use chaos::targets::Targets;
@@ -60,7 +60,7 @@ impl Changes {
                 path.is_absolute() || (is_cargo && Toolchain::of_program(path).is_some())
             }));
         }
-        let (before, now) = (keys(saved), keys(present));
+        let (before, now) = (keys(saved, &root), keys(present, &root));
         let names = before.keys().chain(now.keys());
         let mut keys: BTreeSet<_> =
             names.filter(|name| before.get(*name) != now.get(*name)).cloned().collect();
@@ -168,10 +168,17 @@ fn is_go_test(path: &Path) -> bool {
     path.to_string_lossy().ends_with("_test.go")
 }
 
-fn keys(target: &TargetPlan) -> Map<String, Value> {
+fn keys(target: &TargetPlan, root: &Root) -> Map<String, Value> {
     let Ok(Value::Object(mut keys)) = serde_json::to_value(target) else { return Map::new() };
     if let Some(Value::Object(of_server)) = keys.remove("server") {
         keys.extend(of_server);
+    }
+    // The rest of such a line has what the tool took from the shell, such as `PATH`.
+    if let Some(test) = built_test(target) {
+        let programs = origin::words(&test.run).filter(|word| is_elf(Path::new(word)));
+        let programs =
+            programs.map(|word| root.name(Path::new(word)).to_string_lossy().into_owned());
+        keys[TEST]["run"] = Value::from_iter(programs);
     }
     keys
 }

@@ -221,6 +221,10 @@ pub struct WorldOptions {
     /// Keep the nodes' files on this disk during a run, instead of in memory
     #[arg(long, value_name = "DIR", conflicts_with = "sim")]
     pub data_dir: Option<PathBuf>,
+    /// In real time, let nodes write to the working directory itself, not to a private view of it
+    #[arg(long, conflicts_with_all = ["sim", "exact"])]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub write_through: bool,
     /// Take container images from this OCI layout or archive, or from a directory of them; can be repeated
     #[arg(long, value_name = "PATH", conflicts_with = "sim")]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

@@ -63,13 +63,16 @@ impl Toolchain {
             Some("js" | "mjs" | "cjs") => {
                 path.components().any(is_output).then_some(Toolchain::TypeScript)
             }
-            _ => {
-                let mut magic = [0; 4];
-                File::open(path).ok()?.read_exact(&mut magic).ok()?;
-                (magic == *b"\x7fELF").then_some(Toolchain::Native)
-            }
+            _ => is_elf(path).then_some(Toolchain::Native),
         }
     }
+}
+
+pub fn is_elf(path: &Path) -> bool {
+    let mut magic = [0; 4];
+    path.is_file()
+        && File::open(path).and_then(|mut file| file.read_exact(&mut magic)).is_ok()
+        && magic == *b"\x7fELF"
 }
 
 /// The top of the project around the working directory.

@@ -12,8 +12,11 @@ use crate::platform::image::Store;
 use crate::report::file::write_output;
 use crate::report::folder::{read_origin, read_without_messages};
 use anyhow::{Context, anyhow};
+use chaos::plan::server::ServerPlan;
 use chaos::story::words::count;
+use chaos::text::one_line;
 use chaos_property::{ProgramFile, Repeat};
+use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
@@ -37,9 +40,9 @@ pub(super) fn pack(args: &PackArgs) -> Result<ExitCode, Failure> {
     let host = build.others(&exact);
     let (store, server) = (Store::open().unavailable()?, saved.plan.target.server.as_ref());
     let pinned = server.and_then(|server| server.pinned.as_deref());
-    if pinned.is_some_and(|pinned| Manifest::load(&store, pinned).is_err()) {
+    let Ok(manifest) = pinned.map(|pinned| Manifest::load(&store, pinned)).transpose() else {
         return Err(anyhow!("the run's images are no longer in the cache: {advice}")).unavailable();
-    }
+    };
     // It may have secrets.
     let written = write_output(&output, 0o600, |to| {
         pack::write(to, &args.run, &build, &host, pinned.map(|it| (&store, it)))
@@ -51,15 +54,40 @@ pub(super) fn pack(args: &PackArgs) -> Result<ExitCode, Failure> {
         complain("warning: this run differed from its second execution, so it may not reproduce");
     }
     let output = quoted(&output.to_string_lossy());
-    let containers = pinned.map_or("", |_| {
-        "It also has the images, and the environment variables, secrets and mounted files of the containers.\n"
-    });
+    let containers = contents(server, manifest.as_ref());
     say(&format!(
         "wrote {output}{size} with the run, its logs, chaos and the kernel\n\n{containers}{}\nreplay  chaos replay {output} \
          --trust\n",
         requirements(&host, read_origin(&args.run).as_deref())
     ))?;
     Ok(ExitCode::Valid)
+}
+
+/// Says what a pack has of the containers, and which variables it leaves to the environment of the replay.
+fn contents(server: Option<&ServerPlan>, manifest: Option<&Manifest>) -> String {
+    let list = |names: BTreeSet<&str>| one_line(&Vec::from_iter(names).join("`, `")).into_owned();
+    let mut text = String::new();
+    let mut variables: BTreeSet<&str> =
+        server.into_iter().flat_map(ServerPlan::variables).collect();
+    if let Some(manifest) = manifest {
+        text +=
+            "It also has the images, the mounted files and the configuration of the containers.\n";
+        let secrets = manifest.packed_secrets();
+        if !secrets.is_empty() {
+            text += &format!(
+                "That includes the secrets in `{}`, which are not from your environment.\n",
+                list(secrets)
+            );
+        }
+        variables.extend(manifest.from_environment.keys().map(String::as_str));
+    }
+    if !variables.is_empty() {
+        text += &format!(
+            "It does not have the values of `{}`: export them where it is replayed.\n",
+            list(variables)
+        );
+    }
+    text
 }
 
 /// Names the project's files and the programs, and counts libraries and the like.

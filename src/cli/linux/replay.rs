@@ -2,6 +2,7 @@
 
 use super::saved_build::search;
 use super::shell::{User, question};
+use super::test::Variables;
 use crate::campaign::options::WorldOptions;
 use crate::campaign::{WorldNeeds, quoted, workloads};
 use crate::cli::args::ReplayArgs;
@@ -27,6 +28,7 @@ use std::path::Path;
 
 pub(super) fn replay(mut args: ReplayArgs, targets: &Targets) -> Result<ExitCode, Failure> {
     restore_environment(&args.what, &args.world);
+    let stated = Variables::stated(&args.env)?;
     if let Some(at) = args.until {
         return ask(&args, at, targets);
     }
@@ -45,7 +47,7 @@ pub(super) fn replay(mut args: ReplayArgs, targets: &Targets) -> Result<ExitCode
         args.out = hidden.into();
     }
     if args.verify {
-        set_variables(&mut plan, &args.env)?;
+        set_variables(&mut plan, stated)?;
         return super::verify::verify(plan, args, targets);
     }
     let saved = saved_exact_run(&args).filter(|_| !args.rebuild);
@@ -55,7 +57,7 @@ pub(super) fn replay(mut args: ReplayArgs, targets: &Targets) -> Result<ExitCode
         changes = Some(name_changes(exact, &args, &plan, &world));
         plan = search(plan, exact, &args, &world, targets)?;
     }
-    let variables = set_variables(&mut plan, &args.env)?;
+    let variables = set_variables(&mut plan, stated)?;
     let is_only_change = changes.as_ref().is_some_and(Vec::is_empty);
     changes
         .iter_mut()
@@ -92,21 +94,22 @@ fn require_same_code(args: &ReplayArgs, plan: &Plan, targets: &Targets) -> Resul
 }
 
 /// Returns their names, for a sentence.
-fn set_variables(plan: &mut Plan, variables: &[String]) -> Result<Option<String>, Failure> {
-    let mut names = Vec::new();
-    for text in variables {
-        let pair = text.split_once('=').filter(|(name, _)| !name.is_empty());
-        let (name, value) =
-            pair.ok_or_else(|| anyhow!("--env: expected NAME=VALUE, found `{text}`")).usage()?;
-        let template = plan
-            .template
-            .as_mut()
-            .ok_or_else(|| anyhow!("--env: the run has no test commands"))
-            .usage()?;
-        template.env.insert(name.to_owned(), value.to_owned());
-        names.push(format!("`{name}`"));
+fn set_variables(plan: &mut Plan, variables: Variables) -> Result<Option<String>, Failure> {
+    let names = Vec::from_iter(variables.saved.keys().chain(&variables.passed).cloned());
+    if names.is_empty() {
+        return Ok(None);
     }
-    Ok((!names.is_empty()).then(|| names.join(", ")))
+    let (Some(template), Some(server)) = (&mut plan.template, &mut plan.target.server) else {
+        return Err(anyhow!("--env: the run has no test commands")).usage();
+    };
+    template.env.extend(variables.saved);
+    for name in variables.passed {
+        template.env.remove(&name);
+        if !server.env.contains(&name) {
+            server.env.push(name);
+        }
+    }
+    Ok(Some(format!("`{}`", names.join("`, `"))))
 }
 
 /// Says whether variables changed the outcome of a saved run.

@@ -5,7 +5,7 @@ use super::containers;
 use super::exact::{Exact, Host};
 use super::process::launcher::{Habits, LaunchError, launcher, storage, unsimulated};
 use super::process::{
-    Isolation, Launchers, Load, MOST_SLOTS, Processes, Throttle, enter, enter_with_ids,
+    Arenas, Isolation, Launchers, Load, MOST_SLOTS, Processes, Throttle, enter, enter_with_ids,
 };
 use crate::campaign::options::{IsolationOption, WorldOptions};
 use crate::campaign::{Blame, Failure, WorldNeeds, processors};
@@ -93,6 +93,18 @@ pub fn open_processes(
     Ok((Box::new(processes), folder))
 }
 
+/// Containers alone need no view, because their mounts are copies.
+fn protect_working_directory(arenas: &Arenas, targets: &[&TargetPlan]) -> Result<(), Failure> {
+    match arenas.protect_working_directory() {
+        Err(why) if !targets.iter().all(|target| target.is_self_contained()) => Err(anyhow!(
+            "runs cannot get a private view of the working directory, so they could change your files: {why}. \
+             Use exact runs (`chaos kernel`, then `--exact`), or work in a copy and add `--write-through`"
+        ))
+        .unavailable(),
+        _ => Ok(()),
+    }
+}
+
 /// The versions of the programs under test that are installed. Exact runs ask them in a guest.
 pub fn versions(needs: &WorldNeeds<'_>, targets: &Targets) -> Vec<String> {
     let manifests = needs.manifests(targets);
@@ -172,6 +184,9 @@ impl WorldNeeds<'_> {
                 "{name} needs network namespaces: {why} (`chaos doctor` shows details)"
             ))
             .unavailable();
+        }
+        if !self.options.write_through && self.systems.iter().any(|plan| plan.server.is_some()) {
+            protect_working_directory(&arenas, &self.systems)?;
         }
         for (_, launcher) in &launchers {
             launcher.install().context("cannot unpack the images").unavailable()?;

@@ -11,7 +11,9 @@ use super::transcript::Transcript;
 use super::wire::Wire;
 use chaos::plan::http::{HttpRules, Locator, Rule};
 use chaos::plan::lookup::{CREATE, NEXT, rule};
+use chaos::plan::matcher::Matcher;
 use chaos_connection::http::{Answer, Connection, Method};
+use chaos_node::behaviour::Returns;
 use chaos_node::{Op, Reply};
 use chaos_os::sync::lock;
 use chaos_system::Refused;
@@ -109,6 +111,7 @@ impl RuleClient {
             let status = response.answer.status;
             self.transcript.received(&response);
             self.status = Some(response.answer.status);
+            self.may_be_truncated |= !response.is_delimited && status != 204 && self.reads_body(op);
             self.session.keep_cookies(&response);
             if needs_login(&url.target, &response.answer) {
                 self.setup.log_in_again(&self.hosts, self.shell.as_ref());
@@ -229,6 +232,16 @@ impl RuleClient {
         has_value
             && !needs_login(&from.target, answer)
             && !self.hosts.resolve(from, answer.location.as_deref()).is_ok_and(has_moved)
+    }
+
+    /// Whether a shorter body could give another reply. Otherwise the status is the whole acknowledgement.
+    fn reads_body(&self, op: &Op) -> bool {
+        let rules = &*self.rules;
+        let matchers = [&rules.missing, &rules.refused, &rules.redirect, &rules.mismatch];
+        !self.needs_no_body(op)
+            || self.returns(op) == Returns::Whether
+            || rules.ok.is_some()
+            || matchers.iter().any(|all| all.iter().any(Matcher::reads_body))
     }
 
     fn needs_no_body(&self, op: &Op) -> bool {

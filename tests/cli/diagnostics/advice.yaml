@@ -383,6 +383,11 @@ processes:
     advice: { Let nodes create their schema: [SHARED, DATA] }
 
 tested_by:
+  no-kernel: test_command::a_missing_kernel_is_a_warning_that_can_be_denied
+  nothing-varied: test_command::a_missing_kernel_is_a_warning_that_can_be_denied
+  doctests-left-out: changes::a_build_has_the_flags_of_the_first_one
+  stored-workload: changes::the_present_target_counts_and_its_new_io_points_get_the_faults
+  files-written: working_directory::each_run_has_its_own_writes_and_saves_them
   durability-untested: defects::limits::a_window_that_excuses_everything_is_reported
   weaker-promise: defects::evidence::a_queue_that_may_lose_messages_must_work_again_and_repeat_none
   lost-without-faults: defects::evidence::a_queue_that_may_lose_messages_must_work_again_and_repeat_none

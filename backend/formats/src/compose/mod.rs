@@ -49,6 +49,8 @@ pub struct Project {
     /// The names of those whose profiles are not active, or that are left out.
     pub disabled: Vec<String>,
     pub problems: Problems,
+    /// The names and values of the variables that it takes from the environment or from env files.
+    pub variables: BTreeSet<(String, String)>,
 }
 
 /// Which services of a project run.
@@ -109,14 +111,14 @@ impl Project {
         let read = loader.model(&paths, directory).and_then(|model| {
             services(&mut loader, &model, selection).map_err(|why| format!("{main}: {why}"))
         });
-        let problems = loader.with.problems;
+        let (problems, variables) = (loader.with.problems, loader.with.used);
         // A variable that is not set is often the cause of a malformed value.
         let (services, disabled) = read.map_err(|why| {
             let unset = problems.warnings.iter().filter(|it| it.starts_with(variables::UNSET));
             let causes = problems.errors.iter().chain(unset).take(3);
             causes.fold(why, |all, cause| all + "; " + cause)
         })?;
-        Ok(Project { name, files: paths, services, disabled, problems })
+        Ok(Project { name, files: paths, services, disabled, problems, variables })
     }
 }
 

@@ -27,6 +27,8 @@ pub struct Mount {
     pub is_required: bool,
     /// Of [`Source::Content`]: 0o444 if it is not given.
     pub mode: Option<u32>,
+    /// Whether it comes from `secrets`.
+    pub is_secret: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -91,7 +93,7 @@ pub(super) fn is_external(resource: &Node) -> Result<bool, String> {
 impl Mount {
     fn new(source: Source, directory: &str, target: &str) -> Mount {
         let target = joined(Path::new(directory), target).to_string_lossy().into_owned();
-        Mount { source, target, read_only: false, is_required: false, mode: None }
+        Mount { source, target, read_only: false, is_required: false, mode: None, is_secret: false }
     }
 
     /// Roughly its size in memory.
@@ -249,6 +251,7 @@ impl<'a> Reader<'a> {
         Ok(Some(Mount {
             read_only: true,
             is_required: true,
+            is_secret: kind == "secrets",
             mode,
             ..Mount::new(source, directory, &target)
         }))

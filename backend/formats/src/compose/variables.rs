@@ -1,7 +1,7 @@
 //! Interpolation: `$NAME`, `${NAME}`, `${NAME:-default}`, `${NAME:+other}`, `${NAME:?error}` and `$$`.
 
 use super::Problems;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// How deep defaults may nest.
 const DEEPEST: usize = 32;
@@ -19,6 +19,8 @@ pub(super) type Variables = BTreeMap<String, String>;
 pub(super) struct Interpolator {
     spent: usize,
     pub(super) problems: Problems,
+    /// The variables that the project has read, with their values.
+    pub(super) used: BTreeSet<(String, String)>,
 }
 
 /// The length of the variable name that `text` starts with.
@@ -56,6 +58,7 @@ impl Interpolator {
     ) -> Result<Option<String>, String> {
         let value = scopes.iter().find_map(|scope| scope.get(name));
         self.spend(value.map_or(0, String::len))?;
+        self.used.extend(value.map(|value| (name.to_owned(), value.clone())));
         Ok(value.cloned())
     }
 

@@ -18,6 +18,12 @@ pub struct Manifest {
     pub support: BTreeMap<String, Digest>,
     /// What chaos does differently from Docker.
     pub warnings: Vec<String>,
+    /// The [secrets](super::secrets) that the project takes from the user's environment, by their variables.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub from_environment: BTreeMap<String, String>,
+    /// Those that it takes from its own files, by their variables or paths.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub from_files: BTreeSet<(String, String)>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -137,6 +143,12 @@ pub enum Source {
     Files {
         name: String,
         is_shared: bool,
+    },
+    /// A file with a secret from the user's environment. It is not in a tree, so that a pack can leave the secret out.
+    Text {
+        name: String,
+        text: String,
+        mode: u32,
     },
     Tmpfs {
         size: Option<u64>,

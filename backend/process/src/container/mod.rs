@@ -15,6 +15,7 @@ mod pin;
 pub mod project;
 mod root;
 pub mod runtime;
+mod secrets;
 mod support;
 mod trees;
 mod ulimits;
@@ -24,6 +25,7 @@ pub use manifest::{
     Check, Condition, Container, Lifecycle, Limits, Manifest, Mount, Restart, Source,
 };
 pub use pin::{PinError, Sources, pin};
+pub(crate) use trees::overlay;
 pub use trees::{GUEST_FILES, Mounted, Trees};
 pub use ulimits::beyond_reach;
 

@@ -3,7 +3,7 @@
 use super::manifest::{Mount, Source, User};
 use crate::compose::{self, Project, Service};
 use crate::image::{self, Content, Entry};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
@@ -11,6 +11,8 @@ use std::path::Path;
 pub(super) struct Mounts<'a> {
     project: &'a Project,
     directory: &'a Path,
+    /// Those of the user's environment.
+    secrets: &'a BTreeMap<String, String>,
     /// The project's files that are mounted.
     pub(super) entries: Vec<Entry>,
     /// What the directories on disks and on the drive stand for, by their numbers.
@@ -19,9 +21,13 @@ pub(super) struct Mounts<'a> {
 }
 
 impl<'a> Mounts<'a> {
-    pub(super) fn new(project: &'a Project, directory: &'a Path) -> Mounts<'a> {
+    pub(super) fn new(
+        project: &'a Project,
+        directory: &'a Path,
+        secrets: &'a BTreeMap<String, String>,
+    ) -> Mounts<'a> {
         let (entries, names, warnings) = Default::default();
-        Mounts { project, directory, entries, names, warnings }
+        Mounts { project, directory, secrets, entries, names, warnings }
     }
 
     /// The first file that a service needs, but that does not exist.
@@ -75,6 +81,10 @@ impl<'a> Mounts<'a> {
             }
             compose::Source::Content(text) => {
                 let key = format!("content {} {}", service.name, mount.target);
+                if self.secrets.values().any(|secret| text.contains(secret)) {
+                    let (name, mode) = (self.name(key), mount.mode.unwrap_or(0o644));
+                    return Source::Text { name, text: text.clone(), mode };
+                }
                 (key, Content::Bytes(text.clone().into_bytes()), false)
             }
             compose::Source::Bind(path) if path.starts_with("/dev") => {

@@ -4,7 +4,7 @@ use super::manifest::{
     Check, Condition, Container, Hook, Lifecycle, Limits, Manifest, Network, Restart, Ulimit,
 };
 use super::mounts::Mounts;
-use super::{project, support, ulimits, users};
+use super::{project, secrets, support, ulimits, users};
 use crate::compose::{self, Project, Service};
 use crate::image::{self, Image, ImageError, Pull, Request, Store};
 use chaos_node::Nanos;
@@ -48,6 +48,7 @@ pub fn pin(server: &ServerPlan, sources: &Sources<'_>) -> Result<String, PinErro
         None => of_roles(server)?,
     };
     let (store, excluded) = (Store::open()?, vec![std::path::absolute(sources.out)?]);
+    let from_environment = secrets::from_environment(&project);
     let mut pinner = Pinner {
         store: &store,
         sources,
@@ -55,7 +56,7 @@ pub fn pin(server: &ServerPlan, sources: &Sources<'_>) -> Result<String, PinErro
         project: &project,
         directory: &directory,
         images: Vec::new(),
-        mounts: Mounts::new(&project, &directory),
+        mounts: Mounts::new(&project, &directory, &from_environment),
         warnings: project.problems.warnings.clone(),
     };
     let mut containers = BTreeMap::new();
@@ -69,7 +70,8 @@ pub fn pin(server: &ServerPlan, sources: &Sources<'_>) -> Result<String, PinErro
     let what = "cannot copy the bind mounts".to_owned();
     let files = snapshot.transpose().map_err(|error| PinError::Image { what, error })?;
     let (support, warnings) = (support::collect(&store)?, pinner.warnings.into_iter().collect());
-    let manifest = Manifest { containers, files, support, warnings };
+    let from_files = secrets::from_files(&project, &directory);
+    let manifest = Manifest { containers, files, support, warnings, from_environment, from_files };
     Ok(store.add_blob(&serde_json::to_vec(&manifest).map_err(io::Error::from)?)?.to_string())
 }
 
@@ -99,6 +101,7 @@ fn of_roles(server: &ServerPlan) -> io::Result<(Project, PathBuf)> {
         services: contained.map(service).collect(),
         disabled: Vec::new(),
         problems: compose::Problems::default(),
+        variables: BTreeSet::new(),
     };
     Ok((project, env::current_dir()?))
 }

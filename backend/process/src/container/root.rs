@@ -17,7 +17,7 @@ use nix::unistd::{chdir, chroot, fchdir, pivot_root, syncfs};
 use std::fs::{self, File};
 use std::io;
 use std::os::fd::AsRawFd;
-use std::os::unix::fs::{MetadataExt, chown, lchown, symlink};
+use std::os::unix::fs::{MetadataExt, PermissionsExt, chown, lchown, symlink};
 use std::path::{Path, PathBuf};
 
 const DEVICES: [&str; 6] = ["null", "zero", "full", "random", "urandom", "tty"];
@@ -105,7 +105,7 @@ fn mount_kernel(root: &Path) -> anyhow::Result<()> {
 impl Builder<'_> {
     fn overlay(&self, lower: &Path, changes: &Path, place: &Path) -> io::Result<()> {
         fs::create_dir_all(place)?;
-        overlay(lower, changes, place, self.ids)?;
+        overlay(lower, changes, place, self.ids, false)?;
         // On a full disk the kernel mounts it read-only, and it would stay so.
         let is_read_only = statvfs(place)?.flags().contains(FsFlags::ST_RDONLY);
         if is_read_only { Err(io::ErrorKind::StorageFull.into()) } else { Ok(()) }
@@ -217,6 +217,14 @@ impl Builder<'_> {
         match source {
             Source::Volume { name, is_shared, .. } => bind(&self.place(name, *is_shared), target),
             Source::Device(path) => bind(path, target),
+            Source::Text { name, text, mode } => {
+                let (file, user) = (self.state.join(name), &self.start.container.user);
+                fs::write(&file, text)?;
+                fs::set_permissions(&file, fs::Permissions::from_mode(*mode))?;
+                // A user namespace with one id has no other owner.
+                let _ = chown(&file, Some(user.uid), Some(user.gid));
+                bind(&file, target)
+            }
             Source::Drive => bind(&self.drive.join(""), target),
             Source::Tmpfs { size, mode } => {
                 let size = size.map(|size| format!(",size={size}")).unwrap_or_default();

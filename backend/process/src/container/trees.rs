@@ -60,20 +60,37 @@ fn mount_squashfs(tree: &Digest) -> io::Result<PathBuf> {
 }
 
 /// Mounts a copy-on-write view of `lower`, whose changes go to the directory `changes`.
-pub(super) fn overlay(lower: &Path, changes: &Path, place: &Path, ids: Ids) -> io::Result<()> {
+///
+/// Renaming a directory of `lower` fails with EXDEV, as in Docker. With `renames` it works, except in a user namespace.
+pub(crate) fn overlay(
+    lower: &Path,
+    changes: &Path,
+    place: &Path,
+    ids: Ids,
+    renames: bool,
+) -> io::Result<()> {
     let (upper, work) = (changes.join("upper"), changes.join(OVERLAY_WORK));
     if !upper.exists() {
         // It becomes the root of the view.
         let like = lower.metadata()?;
         fs::create_dir_all(&upper)?;
         fs::set_permissions(&upper, like.permissions())?;
-        chown(&upper, Some(like.uid()), Some(like.gid()))?;
+        // The owner may have no id in this user namespace.
+        if let Err(error) = chown(&upper, Some(like.uid()), Some(like.gid()))
+            && error.kind() != io::ErrorKind::InvalidInput
+        {
+            return Err(error);
+        }
     }
     fs::create_dir_all(&work)?;
     // A path with a comma or a colon would change the options.
     let opened = [File::open(lower)?, File::open(upper)?, File::open(work)?];
     let [lower, upper, work] = opened.each_ref().map(AsRawFd::as_raw_fd);
-    let attributes = if ids == Ids::All { "" } else { ",userxattr" };
+    let attributes = match ids {
+        Ids::All if renames => ",redirect_dir=on",
+        Ids::All => "",
+        _ => ",userxattr",
+    };
     let options = format!(
         "lowerdir=/proc/self/fd/{lower},upperdir=/proc/self/fd/{upper},workdir=/proc/self/fd/{work}{attributes}"
     );
@@ -89,7 +106,7 @@ impl Mounted {
     /// If the kernel refuses.
     pub fn overlay(lower: &Path, place: PathBuf) -> io::Result<Mounted> {
         fs::create_dir_all(&place)?;
-        overlay(lower, &place.with_extension("changes"), &place, Ids::current())?;
+        overlay(lower, &place.with_extension("changes"), &place, Ids::current(), false)?;
         Ok(Mounted(place))
     }
 }

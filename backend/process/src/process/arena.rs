@@ -9,6 +9,7 @@ use super::namespaces::{NamespaceThread, Netns, own_network};
 use super::node::{Base, Body, NodeCommand, NodeProcess, start};
 use super::rewiring::Rewiring;
 use super::stderr::StderrThread;
+use super::view::{View, WorkingDirectory};
 use super::wire;
 use crate::host::true_time;
 use chaos_backend_switch::addresses::{
@@ -81,6 +82,8 @@ struct Pool {
     stderr: Arc<StderrThread>,
     slots: Mutex<Slots>,
     runs: AtomicU32,
+    /// Set if each run gets a private view of it.
+    working_directory: OnceLock<WorkingDirectory>,
     /// Dropped last: it removes the nodes' files.
     base: Arc<Base>,
 }
@@ -125,8 +128,9 @@ impl Arenas {
         };
         let (launcher, stderr) = (NamespaceThread::start(pids)?, StderrThread::start()?);
         let (slots, runs, base) = (Mutex::default(), AtomicU32::new(0), Arc::new(base));
-        let forking = Mutex::default();
-        let pool = Pool { network, forking, launcher, stderr, slots, runs, base };
+        let (forking, working_directory) = (Mutex::default(), OnceLock::new());
+        let pool =
+            Pool { network, forking, launcher, stderr, slots, runs, working_directory, base };
         Ok(Arenas { pool: Arc::new(pool) })
     }
 
@@ -140,6 +144,17 @@ impl Arenas {
     /// The folder of all nodes' files.
     pub fn files(&self) -> &Path {
         &self.pool.base.files
+    }
+
+    /// Gives each later run a private view of the working directory.
+    ///
+    /// # Errors
+    /// If the kernel cannot mount one.
+    pub fn protect_working_directory(&self) -> io::Result<()> {
+        let memory = self.pool.base.memory.ok_or(io::ErrorKind::Unsupported)?;
+        let directory = WorkingDirectory::open(memory, self.files())?;
+        self.pool.working_directory.get_or_init(|| directory);
+        Ok(())
     }
 
     /// Why nodes share the loopback device, if they do.
@@ -399,6 +414,11 @@ impl Arena {
     /// The folder of all nodes' files.
     pub fn files(&self) -> &Path {
         &self.pool.base.files
+    }
+
+    /// A new view of the working directory, if that is protected.
+    pub(super) fn view(&self) -> io::Result<Option<View>> {
+        self.pool.working_directory.get().map(WorkingDirectory::view).transpose()
     }
 
     /// The node's files: empty when the arena is acquired, kept when the node is killed.

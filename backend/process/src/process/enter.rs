@@ -85,11 +85,11 @@ fn enter_mapped(
         Ok(memory) if !on_disk => memory.to_owned(),
         _ => new_folder(data_dir)?,
     };
-    let loopback = memory.err();
+    let (memory, loopback) = (memory.as_ref().ok().copied(), memory.err());
     let watchdog = Watchdog::start(loopback.is_none(), on_disk.then_some(files.as_path()))?;
     DirBuilder::new().recursive(true).mode(0o700).create(&files)?;
     let home = loopback.is_none().then(Netns::current).transpose()?.map(Arc::new);
-    Ok(Arenas::new(Base { watchdog, files, home }, loopback)?)
+    Ok(Arenas::new(Base { watchdog, files, memory, home }, loopback)?)
 }
 
 fn enter_namespaces(ids: Option<&Mapping>) -> Result<&'static Path, EnterError> {

@@ -67,6 +67,7 @@ mod terminal;
 mod throttle;
 mod unsynced;
 mod usage;
+mod view;
 mod volumes;
 mod wire;
 
@@ -88,5 +89,6 @@ pub use sizes::Sizes;
 pub use syncs::{Sync, Syncs};
 pub use throttle::Throttle;
 pub use usage::cpu_time;
+pub use view::View;
 pub(crate) use volumes::{OVERLAY_WORK, mke2fs};
 pub use volumes::{Volume, share_mounts};

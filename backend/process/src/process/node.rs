@@ -36,6 +36,8 @@ pub(super) struct Base {
     pub(super) watchdog: Watchdog,
     /// The folder of the nodes' files.
     pub(super) files: PathBuf,
+    /// A file system in memory that only this process sees, if there are namespaces.
+    pub(super) memory: Option<&'static Path>,
     /// The network namespace of the tester and of all clients, if there are namespaces.
     pub(super) home: Option<Arc<Netns>>,
 }

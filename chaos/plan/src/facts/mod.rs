@@ -16,6 +16,7 @@ mod redaction;
 #[cfg(test)]
 mod tests;
 pub mod work;
+pub mod written;
 
 pub use redaction::hide_secrets;
 
@@ -25,6 +26,7 @@ use crate::facts::machine_log::MachineLog;
 use crate::facts::notes::{Assertion, Note};
 use crate::facts::probe::Samples;
 use crate::facts::work::Work;
+use crate::facts::written::Written;
 use chaos_checker::{Budget, Event};
 use chaos_node::{Nanos, NodeId, Observation};
 use chaos_property::{Execution, Fact, Repeat, Run, Terms, Timeline, Traced};
@@ -49,6 +51,9 @@ pub struct Facts {
     /// Only the host knows it, and it is no part of the stored trace.
     #[serde(skip)]
     pub work: Option<Work>,
+    /// No check reads it, and a stored run has it as files.
+    #[serde(skip)]
+    pub written: Written,
 }
 
 /// When and where a fact was recorded.

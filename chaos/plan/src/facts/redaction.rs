@@ -2,7 +2,7 @@
 
 use crate::diagnostic::Diagnostic;
 use crate::facts::notes::{
-    CommandEnd, CommandFailure, CommandResult, Comparison, Exchange, LOGGED, Loss, Note,
+    CommandEnd, CommandFailure, CommandResult, Comparison, Exchange, Hit, LOGGED, Loss, Note,
     SuiteFailure, SuiteResult, TestResult,
 };
 use crate::facts::probe::{Outcome, Probe};
@@ -16,7 +16,7 @@ use serde_json::Value as Json;
 
 /// Hides secrets in the logs, notes and errors of a run, before anything checks or stores it.
 ///
-/// The verdict must not change. So the results of operations, promises and assertions stay, and so does a text that
+/// The verdict must not change. So the results of operations, promises and the names of assertions stay, and so does a text that
 /// a pattern of `refusals` or `never_logged` would match differently without its secret.
 pub fn hide_secrets(recorded: &mut Recorded, plan: &Plan, secrets: &[String]) {
     if secrets.is_empty() {
@@ -59,6 +59,9 @@ pub fn hide_secrets(recorded: &mut Recorded, plan: &Plan, secrets: &[String]) {
     for fault in &mut execution.faults {
         texts.extend(fault.effect.iter_mut().chain([&mut fault.what]));
     }
+    for message in execution.messages.iter_mut().flat_map(|messages| &mut messages.sent) {
+        texts.extend(&mut message.text);
+    }
     for (_, payload) in &mut facts.entries {
         hide_in_fact(payload, secrets);
     }
@@ -84,8 +87,10 @@ fn hide_in_fact(payload: &mut Payload, secrets: &[String]) {
             }
         }
         Payload::Note(Note::Test(TestResult { name, outcome: _, time: _ })) => texts.push(name),
-        Payload::Note(Note::Diagnostic(Diagnostic::ClientRestarted { error })) => texts.push(error),
-        Payload::Note(Note::Diagnostic(Diagnostic::SuspectNodes { nodes })) => texts.extend(nodes),
+        Payload::Note(Note::Diagnostic(diagnostic)) => hide_in_diagnostic(diagnostic, secrets),
+        Payload::Note(Note::Assertion(Hit { details, assertion: _, holds: _ })) => {
+            texts.push(details);
+        }
         Payload::Note(Note::Command(end)) => texts = texts_of_command(end, secrets),
         Payload::Note(Note::Comparison(Comparison { loss, operations: _ })) => {
             if let Some(Loss { probe, reason, node: _ }) = loss {
@@ -107,9 +112,7 @@ fn hide_in_fact(payload: &mut Payload, secrets: &[String]) {
             }
         }
         Payload::Note(
-            Note::Assertion(_)
-            | Note::Service(_)
-            | Note::Diagnostic(_)
+            Note::Service(_)
             | Note::Overdue(_)
             | Note::Decided(_)
             | Note::ClientHung(_)
@@ -122,6 +125,15 @@ fn hide_in_fact(payload: &mut Payload, secrets: &[String]) {
     }
     for text in texts {
         *text = hidden(text, secrets);
+    }
+}
+
+fn hide_in_diagnostic(diagnostic: &mut Diagnostic, secrets: &[String]) {
+    if let Ok(mut json) = serde_json::to_value(&*diagnostic)
+        && hide_in_strings(&mut json, secrets)
+        && let Ok(hidden) = serde_json::from_value(json)
+    {
+        *diagnostic = hidden;
     }
 }
 

@@ -6,6 +6,7 @@ mod compile;
 mod variables;
 
 pub(super) use compile::capture;
+pub(super) use variables::Variables;
 
 use crate::campaign::options::RunCount;
 use crate::campaign::options::WorldOptions;
@@ -26,7 +27,7 @@ use serde_json::json;
 use std::fs;
 use std::num::NonZeroU64;
 use std::path::Path;
-use variables::{INHERITED, Variables};
+use variables::INHERITED;
 
 const RUNS: u64 = 10;
 
@@ -60,7 +61,12 @@ pub(super) fn test(args: TestArgs, targets: &Targets) -> Result<ExitCode, Failur
         no_shrink: args.no_shrink || !exact,
         out: args.out,
         report: args.report,
-        world: WorldOptions { exact, machine: args.machine, ..WorldOptions::default() },
+        world: WorldOptions {
+            exact,
+            write_through: args.write_through,
+            machine: args.machine,
+            ..WorldOptions::default()
+        },
         engine: args.engine,
         ..CampaignOptions::default()
     };

@@ -3,7 +3,9 @@
 use crate::cli::exit::{Blame, Failure};
 use crate::secrets::is_secret;
 use anyhow::anyhow;
+use chaos::secret_names::in_variable;
 use chaos_backend_formats::test_output::REPORTERS;
+use chaos_backend_sys::process::set_env;
 use std::collections::{BTreeMap, BTreeSet};
 use std::env;
 
@@ -49,34 +51,49 @@ pub(super) const INHERITED: &[&str] = &[
 /// Projects name their own variables so, too. Those may be secrets, so only their names are saved.
 const PASSED_PREFIXES: [&str; 3] = ["PYTHON", "PYTEST_", "RUST_"];
 
-pub(super) struct Variables {
+pub(in crate::cli::linux) struct Variables {
     /// A run saves these with their values.
-    pub(super) saved: BTreeMap<String, String>,
+    pub(in crate::cli::linux) saved: BTreeMap<String, String>,
     /// A run saves only these names, and reads the values from the environment of chaos.
-    pub(super) passed: BTreeSet<String>,
+    pub(in crate::cli::linux) passed: BTreeSet<String>,
 }
 
 impl Variables {
     /// `stated` has the values of `--env`.
     pub(super) fn new(stated: &[String]) -> Result<Variables, Failure> {
         let (mut variables, mut passed) = inherited();
-        for text in stated {
-            match text.split_once('=') {
-                Some(("", _)) => {
-                    return Err(anyhow!("--env: expected NAME=VALUE or NAME, found `{text}`"))
-                        .usage();
-                }
-                Some((name, value)) => {
-                    passed.remove(name);
-                    variables.insert(name.to_owned(), value.to_owned());
-                }
-                None if env::var(text).is_ok() => _ = passed.insert(text.clone()),
-                None => return Err(anyhow!("--env: the variable `{text}` is not set")).usage(),
-            }
-        }
+        let stated = Variables::stated(stated)?;
+        passed.retain(|name| !stated.saved.contains_key(name));
+        passed.extend(stated.passed);
+        variables.extend(stated.saved);
         variables.entry(REPORTERS.to_owned()).or_insert_with(|| "1".to_owned());
         variables.retain(|name, _| !passed.contains(name));
         Ok(Variables { saved: variables, passed })
+    }
+
+    /// Only those of `--env`. A secret moves into the environment of chaos, so there must be no other thread.
+    pub(in crate::cli::linux) fn stated(texts: &[String]) -> Result<Variables, Failure> {
+        let (mut saved, mut passed) = (BTreeMap::new(), BTreeSet::new());
+        for text in texts {
+            let (name, value) = text.split_once('=').map_or((&**text, None), |(a, b)| (a, Some(b)));
+            match value {
+                _ if name.is_empty() => {
+                    return Err(anyhow!("--env: expected NAME=VALUE or NAME, found no name"))
+                        .usage();
+                }
+                Some(value) if in_variable(name, value).is_empty() => {
+                    passed.remove(name);
+                    saved.insert(name.to_owned(), value.to_owned());
+                    continue;
+                }
+                Some(value) => set_env([(name, value)]).unavailable()?,
+                None if env::var(name).is_ok() => {}
+                None => return Err(anyhow!("--env: the variable `{name}` is not set")).usage(),
+            }
+            saved.remove(name);
+            passed.insert(name.to_owned());
+        }
+        Ok(Variables { saved, passed })
     }
 }
 

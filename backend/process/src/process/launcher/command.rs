@@ -44,10 +44,6 @@ impl Launcher for Commands {
     }
 
     fn prepare(&self, site: &mut Site) -> io::Result<()> {
-        // Concurrent runs would read each other's reports, and the files of a cluster that was written for one machine.
-        if site.spec.target.test_results().is_some() || !self.server.localhost.is_empty() {
-            site.mount_view()?;
-        }
         for place in &mut site.places {
             place.first_port = self.server.port_of(place.node).unwrap_or(place.first_port);
         }
@@ -86,11 +82,6 @@ impl Launcher for Commands {
                 script.display()
             )
             .into();
-        }
-        if !self.server.localhost.is_empty() {
-            for command in &mut commands {
-                command.binds.extend(site.view.clone());
-            }
         }
         Ok((commands, delay))
     }

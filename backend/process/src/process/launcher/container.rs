@@ -262,7 +262,7 @@ impl Launcher for Containers {
         };
         let is_elsewhere = |mount: &&Mount| match mount.source {
             Source::Volume { is_shared, .. } | Source::Files { is_shared, .. } => is_shared,
-            Source::Tmpfs { .. } | Source::Device(_) | Source::Drive => true,
+            Source::Text { .. } | Source::Tmpfs { .. } | Source::Device(_) | Source::Drive => true,
         };
         let targets = container.mounts.iter().filter(is_elsewhere).map(|mount| &*mount.target);
         targets.chain([SHARED, "/dev"]).map(PathBuf::from).collect()

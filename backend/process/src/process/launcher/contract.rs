@@ -5,7 +5,7 @@ use super::consoles::Consoles;
 use super::link::Link;
 use crate::container::cgroup::Used;
 use crate::container::{Lifecycle, Manifest, Mounted};
-use crate::process::{Arena, NodeCommand};
+use crate::process::{Arena, NodeCommand, View};
 use chaos_network::Sent;
 use chaos_node::behaviour::Probe;
 use chaos_node::{Nanos, NodeId, Observation, Profile};
@@ -33,6 +33,15 @@ pub trait Launcher: Send + Sync {
     /// Its containers, if it has any.
     fn manifest(&self) -> Option<&Manifest> {
         None
+    }
+
+    /// The texts to hide in all that a run stores.
+    fn secrets(&self, site: &Site) -> Vec<String> {
+        let mut all = self.software().secrets(site);
+        all.extend(self.manifest().map(Manifest::secrets).unwrap_or_default());
+        all.sort();
+        all.dedup();
+        all
     }
 
     /// The addresses that nodes have besides their own.
@@ -249,26 +258,21 @@ pub struct Site {
     pub world: WorldKind,
     /// Before the arena, which removes their directories.
     pub mounts: Vec<Mounted>,
-    /// A copy-on-write view of the working directory, and that directory.
-    pub view: Option<(PathBuf, PathBuf)>,
     pub consoles: RefCell<Consoles>,
     pub client_costs: Rc<Cell<ClientCosts>>,
     pub arena: Arena,
+    /// After the arena, which kills the processes that use it.
+    pub view: Option<View>,
     /// n1 first.
     pub places: Vec<Place>,
 }
 
 impl Site {
-    /// Mounts [`Site::view`]. A guest has such a view of all files. If the host refuses it, commands still run.
-    pub(super) fn mount_view(&mut self) -> io::Result<()> {
-        let (view, here) = (self.places[0].data.with_extension("view"), std::env::current_dir()?);
-        if !self.world.is_deterministic()
-            && let Ok(mounted) = Mounted::overlay(&here, view.clone())
-        {
-            self.mounts.push(mounted);
-            self.view = Some((view, here));
-        }
-        Ok(())
+    /// Lets a command start in the working directory, as this run sees it.
+    pub fn in_working_directory(&self, mut command: NodeCommand) -> NodeCommand {
+        command.folder = std::env::current_dir().ok();
+        command.binds.extend(self.view.iter().flat_map(|view| view.binds.clone()));
+        command
     }
 
     pub fn place(&self, node: NodeId) -> &Place {

@@ -27,10 +27,11 @@ pub(super) use link::Link;
 pub(super) use program::ClientFailures;
 
 use super::{Kind, NodeCommand, find_program};
+use chaos_node::NodeId;
 use chaos_plan::plan::{TargetKind, TargetPlan};
 use chaos_plan::targets::Targets;
 use chaos_run::world::Storage;
-use chaos_system::{Place, System};
+use chaos_system::System;
 use std::io;
 use std::sync::Arc;
 
@@ -65,11 +66,12 @@ fn system(plan: &TargetPlan, targets: &Targets) -> Option<Arc<dyn System>> {
 /// A program of the host that tests a cluster. It has the variables of a node, and temporary files that no fault reaches.
 pub(super) fn on_host(
     software: &dyn Software,
-    place: &Place,
+    site: &Site,
+    node: NodeId,
     words: &[String],
     kind: Kind,
 ) -> NodeCommand {
-    let program = words.first().map_or("", String::as_str);
+    let (place, program) = (site.place(node), words.first().map_or("", String::as_str));
     let path = std::env::var_os("PATH").unwrap_or_default();
     let usual = [
         ("PATH", path),
@@ -78,12 +80,11 @@ pub(super) fn on_host(
     ];
     let own =
         software.environment(place).into_iter().map(|(name, value)| (name.into(), value.into()));
-    NodeCommand {
+    site.in_working_directory(NodeCommand {
         args: words.iter().skip(1).map(Into::into).collect(),
         env: usual.into_iter().map(|(name, value)| (name.into(), value)).chain(own).collect(),
-        folder: std::env::current_dir().ok(),
         ..NodeCommand::new(find_program(program).unwrap_or_else(|_| program.into()), kind)
-    }
+    })
 }
 
 /// The launcher of a target.

@@ -57,19 +57,19 @@ impl Installed {
         })
     }
 
-    fn command(&self, place: &Place, process: &Process, kind: Kind) -> NodeCommand {
+    fn command(&self, site: &Site, place: &Place, process: &Process, kind: Kind) -> NodeCommand {
         let folder = place.data.as_os_str();
         let path = std::env::var_os("PATH").unwrap_or_default();
         let usual = [("PATH", path.as_os_str()), ("HOME", folder), ("TMPDIR", folder)];
         let usual = usual.into_iter().map(|(name, value)| (name.into(), value.to_owned()));
         let own = process.env.iter().map(|(name, value)| (name.into(), value.into()));
         let known = self.programs.get(&process.program).cloned();
-        NodeCommand {
+        let command = NodeCommand {
             args: process.args.iter().map(OsString::from).collect(),
             env: usual.chain(own).collect(),
-            folder: process.beside_chaos.then(|| std::env::current_dir().unwrap_or_default()),
             ..NodeCommand::new(known.unwrap_or_else(|| PathBuf::from(&process.program)), kind)
-        }
+        };
+        if process.beside_chaos { site.in_working_directory(command) } else { command }
     }
 }
 
@@ -106,7 +106,11 @@ impl Launcher for Installed {
         }
         let kind = Kind::System { ordinary_user: launch.ordinary_user };
         Ok((
-            launch.processes.iter().map(|process| self.command(place, process, kind)).collect(),
+            launch
+                .processes
+                .iter()
+                .map(|process| self.command(site, place, process, kind))
+                .collect(),
             launch.delay,
         ))
     }
@@ -266,8 +270,8 @@ impl Software for Installed {
                 &antithesis::directory(place),
                 antithesis::Writer::Node,
             ));
-            let command =
-                NodeCommand { binds: hosts(site), ..self.command(place, &process, Kind::Client) };
+            let mut command = self.command(site, place, &process, Kind::Client);
+            command.binds.extend(hosts(site));
             let hints = site
                 .spec
                 .target

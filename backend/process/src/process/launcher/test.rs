@@ -25,7 +25,6 @@ impl Launcher for Test {
     }
 
     fn prepare(&self, site: &mut Site) -> io::Result<()> {
-        site.mount_view()?;
         fs::create_dir(beside(site, "empty"))
     }
 
@@ -36,7 +35,8 @@ impl Launcher for Test {
     fn exec(&self, site: &Site, _: NodeId, words: &[String]) -> Option<NodeCommand> {
         let mut command = super::on_host(
             &self.system,
-            &site.places[0],
+            site,
+            NodeId(1),
             words,
             Kind::System { ordinary_user: false },
         );
@@ -44,7 +44,6 @@ impl Launcher for Test {
         command
             .env
             .extend(self.plan.variables.iter().map(|(name, value)| (name.into(), value.into())));
-        command.binds.extend(site.view.clone());
         let hidden = self.plan.hide.iter().filter_map(|path| here.join(path).canonicalize().ok());
         let hidden = hidden.filter(|path| path.is_dir() && !here.starts_with(path));
         command.binds.extend(hidden.map(|path| (beside(site, "empty"), path)));

@@ -5,7 +5,7 @@
 //! those that look like one. The traffic of clients is not captured, because the history has it.
 
 mod payload;
-mod redaction;
+pub(super) mod redaction;
 #[cfg(test)]
 mod tests;
 

@@ -7,7 +7,7 @@ use chaos_text::secrets;
 use std::iter::repeat_n;
 use std::ops::Range;
 
-pub(super) fn hide_known(payload: &mut [u8], secrets: &[String]) {
+pub(in crate::facts) fn hide_known(payload: &mut [u8], secrets: &[String]) {
     if !secrets.is_empty() {
         // The capture may end inside a secret.
         overwrite(payload, secrets::places(&(as_text(payload) + "…"), secrets));

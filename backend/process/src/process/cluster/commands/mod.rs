@@ -18,7 +18,6 @@ use chaos_node::{Nanos, NodeId};
 use chaos_plan::diagnostic::Diagnostic;
 use chaos_plan::facts::notes::{CommandResult, Note};
 use chaos_plan::plan::template::{CommandKind, TestCommand};
-use chaos_run::driver::RunStatus;
 use chaos_system::Place;
 use reporters::{NamedReports, Reporters, path_on_host};
 use running::Running;
@@ -40,9 +39,9 @@ pub(super) struct Commands {
     /// What the suite did before the faults.
     baseline: Option<SuiteBaseline>,
     count: u64,
-    /// The test of `chaos test` that began last, and its status until that is shown.
+    /// The test of `chaos test` that began last, and whether it was shown.
     latest_test: Option<String>,
-    new_status: Option<RunStatus>,
+    is_latest_shown: bool,
 }
 
 pub(super) struct SuiteBaseline {
@@ -86,7 +85,7 @@ impl Commands {
         }
         let inside = command.node.and_then(|node| launcher.exec(&site, node, &command.argv));
         let mut process = inside.unwrap_or_else(|| {
-            on_host(launcher.software(), site.place(node), &command.argv, Kind::Driver)
+            on_host(launcher.software(), &site, node, &command.argv, Kind::Driver)
         });
         self.count += 1;
         let id = self.count;
@@ -97,9 +96,6 @@ impl Commands {
         }
         add_variables(&mut process, site.place(node), command, is_contained, &variables);
         let failed = |error| format!("cannot start `{}`: {error}", command.argv[0]);
-        if command.kind == CommandKind::Suite && !is_contained {
-            process.binds.extend(site.view.clone());
-        }
         let reports = named_reports(context, nodes, command, &process);
         let directory = site.place(node).data.with_extension("reporters");
         let reporters = Reporters::add(&mut process, directory).map_err(failed)?;
@@ -174,8 +170,7 @@ impl Commands {
             && let Some(test) = running.running_test()
             && self.latest_test.as_ref() != Some(&test)
         {
-            self.new_status = Some(RunStatus::in_test(&test));
-            self.latest_test = Some(test);
+            (self.latest_test, self.is_latest_shown) = (Some(test), false);
         }
         nodes.within_limits(node)
     }
@@ -226,8 +221,9 @@ impl Commands {
     }
 
     /// Names the test of `chaos test` that has begun since the last call.
-    pub(super) fn take_status(&mut self) -> Option<RunStatus> {
-        self.new_status.take()
+    pub(super) fn take_begun(&mut self) -> Option<String> {
+        let was_shown = std::mem::replace(&mut self.is_latest_shown, true);
+        if was_shown { None } else { self.latest_test.clone() }
     }
 
     pub(super) fn is_idle(&self) -> bool {

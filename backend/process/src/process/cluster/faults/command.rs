@@ -136,8 +136,8 @@ impl FaultCommand {
         }
         let words = ["/bin/sh", "-c", self.command.text(self.stage)].map(str::to_owned);
         let inside = launcher.exec(site, self.node, &words);
-        let mut command =
-            inside.unwrap_or_else(|| on_host(launcher.software(), place, &words, Kind::Driver));
+        let mut command = inside
+            .unwrap_or_else(|| on_host(launcher.software(), site, self.node, &words, Kind::Driver));
         let facts = [
             ("CHAOS_ID", self.node.to_string()),
             ("CHAOS_IP", place.ip().to_string()),

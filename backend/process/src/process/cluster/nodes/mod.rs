@@ -81,6 +81,21 @@ impl Nodes {
         self.all.iter()
     }
 
+    /// Grows with each start of a node, and with each kill or known exit.
+    pub(super) fn changes(&self) -> u64 {
+        let of =
+            |node: &Node| 2 * u64::from(node.starts()) + u64::from(node.running_since().is_none());
+        self.iter().map(of).sum()
+    }
+
+    /// Whether a node was asked to exit, or has just done so by itself.
+    pub(super) fn has_exiting(&mut self) -> bool {
+        self.iter_mut().any(|node| {
+            node.running_since().is_some()
+                && (node.shutdown().is_some() || !node.runs(node.starts()))
+        })
+    }
+
     pub(super) fn iter_mut(&mut self) -> slice::IterMut<'_, Node> {
         self.all.iter_mut()
     }

@@ -40,8 +40,11 @@ pub fn prepare(
         client_costs: Rc::default(),
         arena,
     };
-    let prepared =
-        launcher.prepare(&mut site).map_err(|error| format!("cannot prepare the nodes: {error}"));
+    let prepared = site.arena.view().and_then(|view| {
+        site.view = view;
+        launcher.prepare(&mut site)
+    });
+    let prepared = prepared.map_err(|error| format!("cannot prepare the nodes: {error}"));
     (Cluster::new(site, launcher), prepared)
 }
 

@@ -6,7 +6,7 @@ use super::{election, health, suite, template};
 use crate::process::cluster::nodes::Node;
 use crate::process::cluster::state::Cluster;
 use crate::process::cluster::traffic;
-use crate::process::{Recording, line_buffering};
+use crate::process::{Recording, View, line_buffering};
 use chaos_node::NodeId;
 use chaos_plan::diagnostic::Diagnostic;
 use chaos_plan::facts::Recorded;
@@ -116,6 +116,10 @@ pub fn finish(
     {
         cluster.diagnose(diagnostic);
     }
+    let written = cluster.context.site.view.as_ref().map(View::written).unwrap_or_default();
+    if let Some(diagnostic) = written.diagnostic().filter(|_| !plan.target.has_test_command()) {
+        cluster.diagnose(diagnostic);
+    }
     let is_proven =
         cluster.context.recorder.has_working_client || cluster.context.site.spec.has_template;
     let (nodes, log_times): (_, Vec<_>) =
@@ -134,13 +138,10 @@ pub fn finish(
     if execution.trouble.is_none() && !is_proven {
         execution.trouble = cluster.context.launcher.software().doubt(&execution);
     }
-    let secrets = cluster.context.launcher.software().secrets(&cluster.context.site);
+    let secrets = cluster.context.launcher.secrets(&cluster.context.site);
     chaos_plan::facts::hide_secrets(&mut execution, plan, &secrets);
     for (node, times) in (1..).map(NodeId).zip(log_times) {
         times.add_to(&mut execution, node);
     }
-    (
-        execution,
-        Recording::new(&cluster.context.site.arena, secrets, cluster.context.launcher.manifest()),
-    )
+    (execution, Recording::new(&cluster.context.site.arena, secrets, written))
 }

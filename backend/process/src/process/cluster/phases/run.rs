@@ -17,7 +17,8 @@ use chaos_plan::facts::probe::{Sample, Samples, Stage};
 use chaos_plan::faults::Fault;
 use chaos_plan::plan::template::Template;
 use chaos_plan::plan::{Plan, PlannedFault, Property};
-use chaos_run::driver::{Alarm, Booted, Command, Driver, Event, Task};
+use chaos_run::driver::{Alarm, Booted, Command, Driver, Event, RunStatus, Task};
+use chaos_text::secrets::hidden;
 use std::collections::BTreeSet;
 use std::io;
 use tokio::task::JoinSet;
@@ -52,6 +53,7 @@ struct Run<'a, 'p> {
 }
 
 const STATUS_INTERVAL: Nanos = Nanos::from_millis(100);
+const TRUNCATED: &str = "the response has no length, and a node went down before it ended";
 
 /// Why a run stops handling events.
 #[derive(PartialEq, Eq)]
@@ -283,8 +285,12 @@ impl Run<'_, '_> {
                     return rung.map(|()| Pause::Checkpoint).map_err(no_checkpoint);
                 }
                 Some(ended) = self.tasks.join_next() => {
-                    let (client, mut transport, attempt) =
+                    let (client, mut transport, mut attempt) =
                         ended.map_err(|error| format!("a client failed: {error}"))?;
+                    if attempt.is_some() && self.is_truncated(&transport) {
+                        (transport.status, transport.refusal) = (None, None);
+                        attempt = Some(Attempt::Broken { sent: true, why: Some(TRUNCATED.to_owned()) });
+                    }
                     transport.malformed.take().into_iter().for_each(|reason| self.cluster.inconclusive(reason));
                     self.note_client_failure(&transport);
                     self.watch_reader(client, &transport);
@@ -305,8 +311,18 @@ impl Run<'_, '_> {
         }
     }
 
+    /// A body without a length ends when its connection closes, and so does a truncated one (RFC 9112, section 6.3).
+    /// Any node counts, because the one that was asked may forward the response of another.
+    fn is_truncated(&mut self, transport: &Transport) -> bool {
+        let nodes = &mut self.cluster.nodes;
+        transport.may_be_truncated
+            && (nodes.changes() != transport.node_changes || nodes.has_exiting())
+    }
+
     fn show_status(&mut self, now: Nanos) {
-        if let Some(status) = self.cluster.commands.take_status() {
+        if let Some(test) = self.cluster.commands.take_begun() {
+            let secrets = self.cluster.context.launcher.secrets(&self.cluster.context.site);
+            let status = RunStatus::in_test(&hidden(&test, &secrets));
             self.cluster.overtime.status.set(Some(status));
             if let Some(Checkpoints { host, .. }) = &mut self.checkpoints {
                 host.show(status);
@@ -349,7 +365,7 @@ impl Run<'_, '_> {
         let Context { recorder, launcher, site, .. } = &mut self.cluster.context;
         let mut part = recorder.split_off(history);
         recorder.has_working_client |= launcher.software().doubt(&part).is_none();
-        chaos_plan::facts::hide_secrets(&mut part, self.plan, &launcher.software().secrets(site));
+        chaos_plan::facts::hide_secrets(&mut part, self.plan, &launcher.secrets(site));
         host.store(&part).map_err(|error| format!("cannot send the history to the host: {error}"))
     }
 
@@ -439,6 +455,7 @@ impl Run<'_, '_> {
     fn send(&mut self, client: usize, node: NodeId, request: Request, until: Nanos) {
         let mut transport = self.take_transport(client);
         self.cluster.traffic.asked(client, node);
+        transport.node_changes = self.cluster.nodes.changes();
         transport.drop_dead_link(node, self.cluster.nodes[node].running_since(), &request);
         self.tasks.spawn(Box::pin(async move {
             let attempt = transport.attempt(node, request, until).await;

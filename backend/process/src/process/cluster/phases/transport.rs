@@ -33,6 +33,10 @@ pub(super) struct Transport {
     pub(super) failures: Rc<RefCell<ClientFailures>>,
     /// The HTTP status of the last attempt.
     pub(super) status: Option<u16>,
+    /// See [`chaos_system::Client::may_be_truncated`].
+    pub(super) may_be_truncated: bool,
+    /// The [changes](crate::process::cluster::nodes::Nodes::changes) of nodes before the last attempt.
+    pub(super) node_changes: u64,
     pub(super) refusal: Option<Sample>,
     /// The last node that got a request, with the [transcript](chaos_system::Client::transcript).
     pub(super) transcript: Option<(NodeId, (String, Option<String>))>,
@@ -52,6 +56,8 @@ impl Transport {
             failures: Rc::default(),
             transcript: None,
             status: None,
+            may_be_truncated: false,
+            node_changes: 0,
             refusal: None,
         }
     }
@@ -117,7 +123,7 @@ impl Transport {
         until: Nanos,
     ) -> Attempt {
         let (site, launcher) = (self.site.clone(), self.launcher.clone());
-        self.refusal = None;
+        (self.refusal, self.may_be_truncated) = (None, false);
         let limit = Instant::now() + Duration::from(until.saturating_sub(site.arena.now()));
         let key = if self.program.is_some() { ALL_NODES } else { node.0.into() };
         let mut link = match self.links[key].take() {
@@ -158,6 +164,7 @@ impl Transport {
         if let Link::System(client) = &mut link {
             keeps &= client.is_reusable();
             self.status = client.http_status();
+            self.may_be_truncated = client.may_be_truncated();
         }
         self.transcript = link.transcript().map(|transcript| (node, transcript));
         self.links[key] = keeps.then_some(link);
