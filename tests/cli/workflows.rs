@@ -223,7 +223,7 @@ fn no_action_needs_node_20() {
         ("actions/download-artifact", 7),
         ("actions/upload-artifact", 6),
         ("mamba-org/setup-micromamba", 3),
-        ("OWNER/chaos", 1),
+        ("OWNER/chaos", 0),
     ]);
     let workflows = fs::read_dir(repository(".github/workflows")).unwrap();
     let others = ["action.yml", "docs/guides/CI.md"].map(repository);
