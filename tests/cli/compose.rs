@@ -128,7 +128,7 @@ services:
       - -c
       - |
         echo changed > file; touch /new || echo read-only
-        echo $$(cat /shared/done /run/secrets/token file) $$FROM_IMAGE $$FROM_FILE ${FROM_DOTENV}
+        echo $$(cat /shared/done; tr a-z A-Z < /run/secrets/token; cat file) $$FROM_IMAGE $$FROM_FILE ${FROM_DOTENV}
         echo fixed $$(wget -qO- http://10.0.0.77/seed)
         touch ready; exec sleep 1000
     healthcheck: { test: test -e ready }
@@ -156,7 +156,7 @@ fn behaves_as_in_docker(project: &Project, flags: &str) {
     assert!(db.contains("start after: seededvolume layer\n"), "{db}");
     assert_eq!(db.matches("I am 1 of primary as 999\n").count(), 2, "{db}");
     let app = project.log(3);
-    for line in ["read-only\n", "seeded hunter2 changed image file dotenv\n", "fixed seeded\n"] {
+    for line in ["read-only\n", "seeded HUNTER2 changed image file dotenv\n", "fixed seeded\n"] {
         assert!(app.contains(line), "{app}");
     }
     assert_eq!(fs::read_to_string(file).unwrap(), "original");

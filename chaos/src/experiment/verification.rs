@@ -4,7 +4,7 @@
 //!    [earlier rate](super::measurement).
 //! 2. They have the [evidence](Witness) that the failure could have shown.
 //! 3. The original plan passes too, because half a fix may cover just the counterexample.
-//! 4. So do runs with the finding's faults at the [I/O points that the fix has added](NewPoints).
+//! 4. So do runs with the finding's faults at the [I/O points that the fix has added](PointSearch).
 //! 5. So do the [new runs](Claim::judge_new_run) of the campaign around it.
 
 use super::blame::settle;
@@ -19,14 +19,13 @@ use crate::check::Status;
 use crate::diagnostic::Diagnostic;
 use crate::finding::{Case, Id, Signature};
 use crate::plan::Plan;
-use crate::search::NewPoints;
-pub use crate::search::PointsBefore;
 use crate::story::words::count;
 use crate::world::WorldKind;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::fmt;
+use std::sync::Arc;
 
 /// The numbers of trials in a verification.
 #[derive(Clone, Copy, Debug)]
@@ -75,9 +74,27 @@ pub struct Claim {
     pub earlier: Verification,
     pub effort: Effort,
     /// None if the I/O points of the failing program are not known.
-    pub points: Option<PointsBefore>,
+    pub points: Option<Arc<dyn KnownPoints>>,
     /// Why no result can verify a fix, such as that nothing has changed.
     pub objection: Option<String>,
+}
+
+/// The I/O points that the failing program has reached.
+pub trait KnownPoints: Send + Sync {
+    /// None if no fault of the finding can wait for a point.
+    fn search(&self, counterexample: &Plan) -> Option<Box<dyn PointSearch>>;
+}
+
+/// Proposes runs with the finding's faults at the I/O points that a fix has added.
+pub trait PointSearch: Send {
+    /// Takes any execution of the present program. That of a proposal must come before the next proposal.
+    fn observe(&mut self, case: &Case);
+
+    /// None once each new point has had its faults.
+    fn propose(&mut self) -> Option<Plan>;
+
+    /// The number of faults whose point no run has reached again.
+    fn missed(&self) -> u64;
 }
 
 impl Claim {
@@ -320,7 +337,7 @@ pub(super) async fn verify(lab: &Lab, run: &Case, claim: &Claim) -> (Verificatio
         unseen: claim.witnesses.iter().filter(|witness| !witness.is_in(run)).cloned().collect(),
         refutation: None,
         unrelated: None,
-        points: claim.points.as_ref().and_then(|before| NewPoints::new(before, &run.plan)),
+        points: claim.points.as_ref().and_then(|before| before.search(&run.plan)),
     };
     let needed = claim.schedules(lab.context.world);
     verifier.neighbours(MIN_PASSES).await;
@@ -366,7 +383,7 @@ struct Verifier<'a> {
     refutation: Option<Case>,
     /// The first of the other plans with any failure that is not accepted.
     unrelated: Option<Case>,
-    points: Option<NewPoints>,
+    points: Option<Box<dyn PointSearch>>,
 }
 
 impl Verifier<'_> {
@@ -458,7 +475,7 @@ impl Verifier<'_> {
 
     async fn new_points(&mut self) {
         while self.is_open()
-            && let Some(plan) = self.points.as_mut().and_then(NewPoints::propose)
+            && let Some(plan) = self.points.as_mut().and_then(|points| points.propose())
         {
             let plan = on_behalf_of(&self.run.plan, "new I/O points", plan);
             let Some(trial) = self.lab.execute(Purpose::NewRun, plan).await else { return };
@@ -467,7 +484,7 @@ impl Verifier<'_> {
             }
         }
         if self.is_open() {
-            self.result.missed_points = self.points.as_ref().map_or(0, NewPoints::missed);
+            self.result.missed_points = self.points.as_ref().map_or(0, |points| points.missed());
         }
     }
 

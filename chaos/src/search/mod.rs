@@ -23,7 +23,6 @@ mod tests;
 pub(crate) use feedback::patterns_begun;
 pub use feedback::{Progress, RunResult, feedback};
 pub use generators::situations::{NAME as LIST, SWEEP, sweep_length};
-pub(crate) use new_points::NewPoints;
 pub use new_points::PointsBefore;
 pub(crate) use patterns::simulated as simulated_patterns;
 

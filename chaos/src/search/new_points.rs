@@ -9,6 +9,7 @@ use super::listed::role_of;
 use super::schedule::Schedule;
 use super::state::{Key, State};
 use super::{MIN_RUNS, Progress, RunResult, Scope, Search, Slot, feedback};
+use crate::experiment::verification::{KnownPoints, PointSearch};
 use crate::experiment::{Spent, vary};
 use crate::facts::machine_log::Sighting;
 use crate::finding::Case;
@@ -25,7 +26,7 @@ pub struct PointsBefore {
     pub reached: Vec<Sighting>,
 }
 
-pub(crate) struct NewPoints {
+struct NewPoints {
     search: Search,
     known: BTreeSet<Key>,
     /// Each run has its boot and its date.
@@ -34,10 +35,9 @@ pub(crate) struct NewPoints {
     index: u64,
 }
 
-impl NewPoints {
-    /// None if no fault of the finding can wait for a point.
-    pub(crate) fn new(before: &PointsBefore, counterexample: &Plan) -> Option<NewPoints> {
-        let mut workload = before.workload.clone();
+impl KnownPoints for PointsBefore {
+    fn search(&self, counterexample: &Plan) -> Option<Box<dyn PointSearch>> {
+        let mut workload = self.workload.clone();
         // An episode waits until the cluster is healthy, so the usual interval between faults does not matter.
         for source in &mut workload.faults {
             (source.has_default_interval, source.has_default_length) = (true, true);
@@ -46,16 +46,17 @@ impl NewPoints {
         let state =
             State::new(&workload, WorldKind::Exact, Scope { is_auto: true, ..Scope::WHOLE });
         let schedule = Schedule(vec![points::open(&state, 1)?]);
-        Some(NewPoints {
+        Some(Box::new(NewPoints {
             search: Search::with(state, schedule),
-            known: before.reached.iter().map(key).collect(),
+            known: self.reached.iter().map(key).collect(),
             counterexample: counterexample.clone(),
             index: MIN_RUNS,
-        })
+        }))
     }
+}
 
-    /// Takes any execution of the present program. That of a proposal must come before the next proposal.
-    pub(crate) fn observe(&mut self, case: &Case) {
+impl PointSearch for NewPoints {
+    fn observe(&mut self, case: &Case) {
         let workload = &self.search.state.workload;
         let mut reached = feedback(&case.plan, &case.execution);
         reached.retain(|seen| {
@@ -69,8 +70,7 @@ impl NewPoints {
         self.search.fold(self.index - 1, Some(result));
     }
 
-    /// None once each new point has had its faults.
-    pub(crate) fn propose(&mut self) -> Option<Plan> {
+    fn propose(&mut self) -> Option<Plan> {
         while self.search.state.ledger.runs(Status::Pending) > 0 {
             let seed = vary::seed(self.counterexample.seed, &format!("new points {}", self.index));
             let slot = Slot { index: self.index, seed };
@@ -88,8 +88,7 @@ impl NewPoints {
         None
     }
 
-    /// The number of faults whose point no run has reached again.
-    pub(crate) fn missed(&self) -> u64 {
+    fn missed(&self) -> u64 {
         self.search.state.ledger.count(Status::Missed)
     }
 }

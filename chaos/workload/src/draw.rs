@@ -35,6 +35,7 @@ pub fn plan(workload: &Workload, seed: u64) -> Plan {
 pub fn with_faults(workload: &Workload, seed: u64, faults: Vec<PlannedFault>) -> Plan {
     let unmodelled = workload.profile.operations.iter().filter(|operation| !operation.modelled);
     let tour = tour(workload, &mut Rng::stream(seed, "tour"));
+    let [recovery, settle] = deadlines(workload);
     let mut plan = Plan {
         version: PLAN_VERSION,
         rules: RULES,
@@ -50,8 +51,8 @@ pub fn with_faults(workload: &Workload, seed: u64, faults: Vec<PlannedFault>) ->
         target: workload.target.clone(),
         nodes: workload.nodes,
         duration: workload.duration,
-        recovery: deadline(workload, workload.recovery, workload.default_deadlines.recovery),
-        settle: deadline(workload, workload.settle, workload.default_deadlines.settle),
+        recovery,
+        settle,
         failover: workload.failover,
         lease: workload.lease,
         allowed_loss: workload.allowed_loss,
@@ -95,15 +96,19 @@ pub fn with_faults(workload: &Workload, seed: u64, faults: Vec<PlannedFault>) ->
     commands::add(Plan { baseline: baseline::of(&plan, workload), ..plan }, workload)
 }
 
-/// Extends a default, because any time in the workload's options may be a timeout that the cluster must wait for. Zero means that
-/// there is nothing to wait for.
-fn deadline(chosen: &Workload, usual: Nanos, is_default: bool) -> Nanos {
-    if !is_default || usual == Nanos::ZERO || !chosen.sampling.allows_for_long_timeouts() {
-        return usual;
-    }
-    let stated = chosen.option_times().filter(|(name, _)| !chosen.is_varied(name));
+/// `recovery` and `settle`. Their defaults are extended, because any time in the workload's options may be a timeout that the cluster
+/// must wait for. Zero means that there is nothing to wait for.
+fn deadlines(chosen: &Workload) -> [Nanos; 2] {
+    let may_extend = chosen.extends_defaults && chosen.sampling.allows_for_long_timeouts();
+    let stated = chosen.option_times().filter(|(name, _)| may_extend && !chosen.is_varied(name));
     let longest = stated.map(|(_, time)| time).max().unwrap_or_default();
-    usual.max(longest.min(Overtime::LIMIT / TIMEOUTS_PER_DEADLINE) * TIMEOUTS_PER_DEADLINE)
+    let least = longest.min(Overtime::LIMIT / TIMEOUTS_PER_DEADLINE) * TIMEOUTS_PER_DEADLINE;
+    [(chosen.recovery, chosen.startup.is_some()), (chosen.settle, chosen.default_settle.is_some())]
+        .map(
+            |(usual, is_default)| {
+                if is_default && usual > Nanos::ZERO { usual.max(least) } else { usual }
+            },
+        )
 }
 
 /// The time that the sampled options add to a recovery.

@@ -127,7 +127,8 @@ pub struct Workload {
     pub read: &'static Operation,
     /// How soon after the last fault the cluster must serve again.
     pub recovery: Nanos,
-    pub default_deadlines: recovery::DefaultDeadlines,
+    /// Whether long times in the options extend the defaults of `recovery` and `settle`, which the user does not expect to be missed.
+    pub extends_defaults: bool,
     /// The longest start that a health check allows, unless the file states `recovery`. The caller finds it, because
     /// images have health checks, too.
     pub startup: Option<Nanos>,

@@ -146,7 +146,7 @@ impl Loader<'_> {
             calm: self.calm(raw.calm, duration)?,
             read,
             recovery: recovery.usual,
-            default_deadlines: recovery.default_deadlines,
+            extends_defaults: recovery.extends_defaults,
             startup: recovery.startup,
             is_external: subject.system().is_some(),
             requested: raw.checks.unwrap_or_default(),

@@ -7,17 +7,10 @@ use chaos_node::Nanos;
 use chaos_plan::notation::units::Time;
 use chaos_plan::plan::{Overtime, TargetPlan};
 
-/// Which deadlines of a protocol are defaults that the user does not expect to be missed. Long times in its options extend these.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct DefaultDeadlines {
-    pub(super) recovery: bool,
-    pub(super) settle: bool,
-}
-
 pub(super) struct RecoveryTimes {
     /// A slower recovery is late. That is a violation only if the overtime has a deadline, or there is none.
     pub usual: Nanos,
-    pub default_deadlines: DefaultDeadlines,
+    pub extends_defaults: bool,
     pub overtime: Option<Overtime>,
     /// The longest timeout that the system may have, which long faults outlast.
     pub assumed_timeout: Option<Nanos>,
@@ -38,13 +31,9 @@ impl RecoveryTimes {
             file.expect.as_ref().is_some_and(|property| property.value.definition().timed);
         // chaos knows the timeouts of the protocols that it hosts.
         let may_be_slow = target.server.is_some() || (is_external && !has_deadline);
-        let may_extend = target.server.is_none() && !is_external && !expects_lateness;
         RecoveryTimes {
             usual,
-            default_deadlines: DefaultDeadlines {
-                recovery: may_extend && !has_deadline,
-                settle: may_extend && file.settle.is_none(),
-            },
+            extends_defaults: target.server.is_none() && !is_external && !expects_lateness,
             overtime: (may_be_slow && !target.is_test() && !expects_lateness)
                 .then_some(Overtime { limit: Overtime::LIMIT, has_deadline }),
             assumed_timeout: match defaults.timeout {

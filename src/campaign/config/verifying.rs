@@ -12,20 +12,21 @@ use crate::report::start_of;
 use anyhow::{Context, anyhow};
 use chaos::diagnostic::Diagnostic;
 use chaos::experiment::growth;
-use chaos::experiment::verification::{PointsBefore, Verification};
+use chaos::experiment::verification::{KnownPoints, Verification};
 use chaos::facts::machine_log::MachineLog;
 use chaos::faults::{Fault, Source, kill};
 use chaos::finding::Id;
 use chaos::finding::needs::is_needed;
 use chaos::plan::Plan;
 use chaos::plan::rounds::MIN_REPETITIONS;
-use chaos::search;
+use chaos::search::{self, PointsBefore};
 use chaos::targets::Targets;
 use chaos::workload::{Workload, draw};
 use chaos::world::WorldKind;
 use serde_json::{Map, Value};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
+use std::sync::Arc;
 
 /// What `chaos replay --verify` finds in the campaign around a counterexample.
 #[derive(Default)]
@@ -39,7 +40,7 @@ pub struct Surroundings {
     pub accepted: BTreeMap<Id, String>,
     /// Says what it does not take from the present workload.
     pub remark: Option<Diagnostic>,
-    pub points: Option<PointsBefore>,
+    pub points: Option<Arc<dyn KnownPoints>>,
     /// See [`Changes::objection`](super::changes::Changes::objection).
     pub objection: Option<String>,
 }
@@ -243,10 +244,10 @@ pub(super) fn use_programs(present: &Plan, plan: &mut Plan) {
 }
 
 /// The I/O points of a counterexample, and of the run that was shrunk to it.
-fn points_before(folder: &Path, workload: &Workload) -> PointsBefore {
+fn points_before(folder: &Path, workload: &Workload) -> Arc<dyn KnownPoints> {
     let runs = folder.ancestors().take(2).filter_map(|run| read_without_messages(run).ok());
     let reached = runs.flat_map(|run| MachineLog::of(&run.execution).points).collect();
-    PointsBefore { workload: workload.clone(), reached }
+    Arc::new(PointsBefore { workload: workload.clone(), reached })
 }
 
 /// The description of the campaign in this folder, with only this workload. A verification passes on that of its campaign.
