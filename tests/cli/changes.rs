@@ -53,6 +53,20 @@ fn a_build_has_the_flags_of_the_first_one() {
 }
 
 #[test(slow, needs(Kernel, Program("cargo")))]
+fn a_build_has_the_variables_that_the_first_one_compiled_in() {
+    const TEST: &str = r#"#[test] fn shards() { assert_eq!(option_env!("SHARDS").is_some(), option_env!("SPARE").is_some()); }"#;
+    let home = cargo_project(&[("src/lib.rs", TEST)]);
+    let found = test(&home, &[&["--env", "SHARDS=3"], &CARGO[..]].concat());
+    edit(&home, "src/lib.rs", "#[test]", "// A comment.\n#[test]");
+    let command = found.json()["findings"][0]["verify"].as_str().unwrap().to_owned();
+    let mut command = home.command(&Vec::from_iter(command.split(' ').skip(1)));
+    let kernel = chaos_cli::exact::kernel::find(None).unwrap().path;
+    command.env("XDG_CACHE_HOME", home.path().join(".cache")).env("CHAOS_KERNEL", kernel);
+    let same = Ended::from(command.env("SPARE", "1").output().unwrap()).code(1);
+    assert!(same.err.contains("`SHARDS`, `SPARE` as in the first run"), "{same}");
+}
+
+#[test(slow, needs(Kernel, Program("cargo")))]
 fn a_test_of_the_same_name_in_another_target_is_no_evidence() {
     let home = cargo_project(&[
         ("src/main.rs", "fn main() {}"),
@@ -77,12 +91,15 @@ fn a_program_that_lacks_the_edit_gets_no_verdict() {
     const BUILD: &str = "cc -o server server.c";
     let home = Home::new();
     home.write("server.c", "int main(void) { return 1; }");
-    home.write("t.sh", "./server");
-    build(&home, BUILD);
+    home.write("tool.c", "int main(void) { return 0; }");
+    home.write("t.sh", "./tool && ./server");
+    build(&home, &format!("cc -o tool tool.c && {BUILD}"));
     let found = test(&home, &["--", "sh", "t.sh"]);
     edit(&home, "server.c", "1", "0");
     let stale = verify(&home, &found, &[]).code(3);
     assert!(stale.err.contains("`server` is older than `server.c`"), "{stale}");
+    verify(&home, &found, &["--build-command", "true"]).code(3);
+    verify(&home, &found, &["--build-command", "cc -o tool tool.c"]).code(3);
     verify(&home, &found, &["--build-command", BUILD]).code(0);
     edit(&home, "server.c", "0", "2");
     verify(&home, &found, &[]).code(3);

@@ -1,8 +1,8 @@
 //! Replaces known secrets by `***`, however they are escaped.
 //!
 //! Encoders disagree on which characters they escape, so each character of a secret is matched by itself: as it is,
-//! percent-encoded, as in a form, escaped by backslashes (JSON, also nested, and quoted headers), or as an HTML
-//! character reference.
+//! percent-encoded, as in a form, escaped by backslashes (JSON, also nested, quoted headers, and the string literals of
+//! languages), or as an HTML character reference.
 
 use std::ops::Range;
 
@@ -72,11 +72,7 @@ fn strip_char(text: &str, c: char) -> Vec<&str> {
     let mut rests = Vec::from_iter(text.strip_prefix(c));
     match text.chars().next() {
         Some('+') if c == ' ' => rests.push(&text[1..]),
-        Some('%') => rests.extend(
-            c.encode_utf8(&mut [0; 4])
-                .bytes()
-                .try_fold(text, |rest, byte| strip_hex(rest.strip_prefix('%')?, 2, byte.into())),
-        ),
+        Some('%') => rests.extend(strip_bytes(text, c, "%", 16)),
         Some('&') => rests.extend(strip_reference(&text[1..], c)),
         Some('\\') => {
             let letter = match c {
@@ -92,11 +88,32 @@ fn strip_char(text: &str, c: char) -> Vec<&str> {
                 rests.extend(c.encode_utf16(&mut [0; 2]).iter().try_fold(text, |rest, unit| {
                     strip_hex(rest.strip_prefix(escape)?.strip_prefix('u')?, 4, (*unit).into())
                 }));
+                rests.extend(strip_bytes(text, c, &format!("{escape}x"), 16));
+                rests.extend(strip_bytes(text, c, escape, 8));
+                rests.extend(text.strip_prefix(escape).and_then(|rest| strip_code_point(rest, c)));
             }
         }
         _ => {}
     }
     rests
+}
+
+/// The bytes of a character in UTF-8, each after `prefix` in hexadecimal or in octal.
+fn strip_bytes<'t>(text: &'t str, c: char, prefix: &str, radix: u32) -> Option<&'t str> {
+    c.encode_utf8(&mut [0; 4]).bytes().try_fold(text, |rest, byte| {
+        let digits = if radix == 8 { 3 } else { 2 };
+        let (number, rest) = rest.strip_prefix(prefix)?.split_at_checked(digits)?;
+        (u8::from_str_radix(number, radix) == Ok(byte)).then_some(rest)
+    })
+}
+
+/// `text` follows the backslash of `\xe9`, `\U0001f600` or `\u{e9}`.
+fn strip_code_point(text: &str, c: char) -> Option<&str> {
+    match text.split_at_checked(1)? {
+        ("x", rest) => strip_hex(rest, 2, c.into()),
+        ("U", rest) => strip_hex(rest, 8, c.into()),
+        _ => text.strip_prefix(&c.escape_unicode().to_string()[1..]),
+    }
 }
 
 fn strip_hex(text: &str, digits: usize, number: u32) -> Option<&str> {
@@ -133,6 +150,10 @@ mod tests {
             r#"a b\/\"\u00e9\u0026%25"#,
             r#"a b/\\\"\\u00E9&%25"#,
             r#"a b/\"%C3%A9&%25"#,
+            r#"a b/"\xc3\xa9&%25"#,
+            r#"a b/"\\xe9&%25"#,
+            r#"a b/\"\303\251&%25"#,
+            r#"a b/\u{22}\U000000e9&%25"#,
             "a b&#x2F;&quot;&#233;&amp;%25",
         ] {
             assert_eq!(

@@ -6,8 +6,10 @@ use chaos::plan::TargetPlan;
 use chaos::plan::template::TestPlan;
 use chaos::targets::Targets;
 use chaos::text::listed;
+use memchr::memmem;
 use serde_json::{Map, Value};
 use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
 use std::path::{Path, PathBuf};
 
 pub const NOTHING_CHANGED: &str = "nothing has changed since the failure";
@@ -126,7 +128,8 @@ impl Changes {
     }
 
     /// The programs of the project that are older than an edit of their language, each with the newest source.
-    pub fn stale_programs(&self) -> Vec<(&Path, &Path)> {
+    /// `was_built` says that a build command has just run.
+    pub fn stale_programs(&self, was_built: bool) -> Vec<(&Path, &Path)> {
         // A run that reads a source compiles or interprets it.
         let is_compiled = |path: &&PathBuf| !self.used.contains(*path);
         let edited: BTreeSet<_> = self
@@ -146,11 +149,30 @@ impl Changes {
                 .filter(|path| Toolchain::of_source(path) == Some(toolchain))
                 .filter(|path| !is_go_test(path) || program.extension() == Some("test".as_ref()))
                 .max_by_key(|path| modified(path));
-            if let Some(source) = newest.filter(|source| modified(source) > modified(program)) {
+            if let Some(source) = newest.filter(|source| modified(source) > modified(program))
+                && !(was_built && self.is_left_alone(program, source))
+            {
                 stale.push((&**program, &**source));
             }
         }
         stale
+    }
+
+    /// Whether a build has put the edits into other programs, because they do not concern this one. Compilers write the
+    /// names of a program's sources into it.
+    fn is_left_alone(&self, program: &Path, newest: &Path) -> bool {
+        let has_edit = |other: &PathBuf| {
+            let is_program = self.rebuilt.contains(other) || Toolchain::of_program(other).is_some();
+            is_program && modified(other) >= modified(newest)
+        };
+        let bytes = fs::read(program).unwrap_or_default();
+        let is_named = |source: &PathBuf| {
+            let name = source.file_name().unwrap_or_default().as_encoded_bytes();
+            Toolchain::of_source(source).is_some()
+                && modified(source) > modified(program)
+                && memmem::find(&bytes, name).is_some()
+        };
+        self.used.iter().any(has_edit) && !self.files.keys().any(is_named)
     }
 }
 

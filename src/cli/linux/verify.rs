@@ -18,17 +18,21 @@ pub(super) fn verify(plan: Plan, args: ReplayArgs, targets: &Targets) -> Result<
     let (finding, changes) =
         replay::finding(&args, &plan, &inputs, targets)?.expect("`--verify` is set");
     let test = plan.target.server.as_ref().and_then(|server| server.test.as_ref());
-    // A build leaves a program as it is if the edit does not concern it.
     let was_built =
         args.build_command.is_some() || test.is_some_and(|test| test.build_command.is_some());
-    let stale = if was_built { Vec::new() } else { changes.stale_programs() };
+    let stale = changes.stale_programs(was_built);
     if !stale.is_empty() {
         let clause = |(program, source): (&Path, &Path)| {
             format!("`{}` is older than `{}`", program.display(), source.display())
         };
+        let advice = match was_built {
+            true => {
+                "The build command has left it as it was. If the edit does not concern it, `touch` it"
+            }
+            false => "Name the command that builds your programs: add `--build-command COMMAND`",
+        };
         complain(&format!(
-            "not verified: {}, so it may lack your edit.\nBuild it as you built the program that failed, \
-             or name the command that does: add `--build-command COMMAND`",
+            "not verified: {}, so it may lack your edit.\n{advice}",
             one_line(&listed(&Vec::from_iter(stale.into_iter().map(clause))))
         ));
         return Ok(ExitCode::Missed);

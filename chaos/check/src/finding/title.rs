@@ -88,7 +88,7 @@ pub(super) fn headline(violation: &Violation) -> String {
     } else if property == Property::LEASE_EXCLUSIVE {
         return "Two nodes hold the lease of one resource".to_owned();
     } else if [Property::TESTS, Property::SUITE].contains(&property) {
-        return format!("Test failure `{flaw}`");
+        return format!("Test failure `{}`", flaw.replace("->-", " > "));
     } else if [Property::INVARIANTS, Property::ASSERTIONS, Property::SCRIPT].contains(&property) {
         return format!("`{flaw}` does not hold");
     }

@@ -4,7 +4,7 @@
 //! as that runner, which only records each program with its arguments, directory and environment. The tools interpret their own
 //! flags and configuration.
 
-use super::build::Build;
+use super::build::{Build, read_by_cargo};
 use super::cache;
 use crate::campaign::{Blame, Failure, quoted};
 use crate::cli::ExitCode;
@@ -16,7 +16,7 @@ use chaos::plan::template::ONLY_TEST;
 use chaos_backend_formats::test_output::{PACKAGE_HEADING, target};
 use chaos_node::Nanos;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::{self, Stdio};
@@ -83,6 +83,8 @@ pub(super) struct Compiled {
     pub(super) is_built: bool,
     /// Whether `cargo test` would also run doctests.
     pub(super) lacks_doctests: bool,
+    /// The variables that the project's own code has read during the build.
+    pub(super) read: BTreeSet<String>,
 }
 
 /// The kinds of test program that can run a single test.
@@ -106,6 +108,7 @@ pub(super) fn command(
                 is_verbose: false,
                 is_built: false,
                 lacks_doctests: false,
+                read: BTreeSet::new(),
             }),
             [first, ..] if first.contains('=') => {
                 Err(anyhow!("`{first}` is no program: set a variable with `--env {first}`")).usage()
@@ -149,7 +152,13 @@ pub(super) fn command(
         let last = it.command.iter().rev().find_map(|word| word.strip_prefix("-test.v="));
         last.is_some_and(|value| value != "false")
     });
-    Ok(Compiled { line, timeout, is_verbose, is_built, lacks_doctests })
+    let read = match harness {
+        Some(Harness::Libtest) => {
+            read_by_cargo(programs.iter().map(|own| Path::new(&own.command[0])))
+        }
+        _ => BTreeSet::new(),
+    };
+    Ok(Compiled { line, timeout, is_verbose, is_built, lacks_doctests, read })
 }
 
 /// Runs all programs, each below the name of its package if there are several.

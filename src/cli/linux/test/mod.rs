@@ -13,7 +13,6 @@ use crate::campaign::options::WorldOptions;
 use crate::campaign::{Campaign, CampaignOptions};
 use crate::cli::args::TestArgs;
 use crate::cli::exit::{Blame, ExitCode, Failure};
-use crate::cli::say::complain;
 use crate::platform::exact::kernel;
 use anyhow::{Context, anyhow};
 use build::Build;
@@ -24,6 +23,7 @@ use chaos::targets::Targets;
 use chaos_backend_formats::test_output::IS_VERBOSE;
 use chaos_node::Nanos;
 use serde_json::json;
+use std::collections::BTreeSet;
 use std::fs;
 use std::num::NonZeroU64;
 use std::path::Path;
@@ -77,19 +77,28 @@ pub(super) fn test(args: TestArgs, targets: &Targets) -> Result<ExitCode, Failur
 /// Builds the present code as the programs of a plan were built, and gives the plan its test programs.
 pub(super) fn rebuild(plan: &mut Plan, build_command: Option<&str>) -> Result<(), Failure> {
     let test = plan.target.server.as_mut().and_then(|server| server.test.as_mut());
-    let variables = test.as_ref().and_then(|test| test.build_variables.as_ref());
-    let build = variables.map(Build::with).unwrap_or_default();
-    if let names @ [_, ..] = &build.overridden()[..] {
-        let names = names.join("`, `");
-        complain(&format!("building with `{names}` as in the first run, not as in your shell"));
-    }
+    let variables = test.as_ref().and_then(|test| test.build_variables.clone());
+    let with = |read: &BTreeSet<String>| {
+        variables.as_ref().map(|variables| Build::with(variables, read)).unwrap_or_default()
+    };
+    let mut build = with(&BTreeSet::new());
     if let Some(line) = build_command.or(test.as_ref().and_then(|own| own.build_command.as_deref()))
     {
         build.run(line)?;
     }
-    let Some(test) = test.filter(|test| !test.built_by.is_empty()) else { return Ok(()) };
+    let Some(test) = test.filter(|test| !test.built_by.is_empty()) else {
+        build.name_overridden();
+        return Ok(());
+    };
     let stated = test.variables.keys().map(String::as_str).filter(|it| !INHERITED.contains(it));
-    test.run = compile::command(&test.built_by, &stated.collect::<Vec<_>>(), &build)?.line;
+    let stated = Vec::from_iter(stated);
+    let mut compiled = compile::command(&test.built_by, &stated, &build)?;
+    if with(&compiled.read) != build {
+        build = with(&compiled.read);
+        compiled = compile::command(&test.built_by, &stated, &build)?;
+    }
+    build.name_overridden();
+    test.run = compiled.line;
     for command in plan.template.iter_mut().flat_map(|it| &mut it.commands) {
         *command = TestCommand::shell(&command.name, command.kind, command.node, &test.run);
     }
@@ -103,12 +112,18 @@ fn workload(args: &TestArgs, untested: &mut Vec<Diagnostic>) -> Result<serde_jso
         return Err(anyhow!("--timeout: expected a time above 0s")).usage();
     }
     let stated: Vec<_> = args.env.iter().filter_map(|it| it.split('=').next()).collect();
-    let build_variables = Build::variables(&variables);
-    let build = Build::with(&build_variables);
+    let none = BTreeSet::new();
+    let build = Build::with(&Build::variables(&variables, &none), &none);
     if let Some(line) = &args.build_command {
         build.run(line)?;
     }
-    let compiled = compile::command(&args.command, &stated, &build)?;
+    let mut compiled = compile::command(&args.command, &stated, &build)?;
+    let read = &compiled.read - &passed;
+    let build_variables = Build::variables(&variables, &read);
+    let informed = Build::with(&build_variables, &read);
+    if informed != build {
+        compiled = compile::command(&args.command, &stated, &informed)?;
+    }
     untested.extend(compiled.lacks_doctests.then_some(Diagnostic::DoctestsLeftOut));
     variables.extend(compiled.is_verbose.then(|| (IS_VERBOSE.to_owned(), "1".to_owned())));
     let timeouts = args
