@@ -334,6 +334,9 @@ pub(super) struct ServeArgs {
 pub(super) struct LogsArgs {
     /// The folder of a run
     pub(super) run: PathBuf,
+    /// Print only the steps that led to the violation, as its report shows them
+    #[arg(long, conflicts_with_all = ["format", "topics", "ignore", "messages", "node", "from", "to"])]
+    pub(super) story: bool,
     /// With `json`, print only the evidence of each violation
     #[arg(long, value_enum, default_value = "text")]
     pub(super) format: FormatOption,

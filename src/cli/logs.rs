@@ -9,9 +9,11 @@ use crate::report::evidence::EvidenceReport;
 use crate::report::folder;
 use anyhow::{Context, anyhow};
 use chaos::check::Outcome;
+use chaos::story::Run;
 use chaos::story::columns::{self, Look};
-use chaos::text::Paint;
+use chaos::text::{Paint, one_line, without_ci_commands};
 use chaos_node::Nanos;
+use chaos_story::Story;
 use std::io::{self, Write};
 use std::path::Path;
 
@@ -28,6 +30,13 @@ pub(super) fn logs(args: &LogsArgs) -> Result<ExitCode, Failure> {
         page(&(serde_json::to_string_pretty(&all).unavailable()? + "\n"), false)?;
         return Ok(ExitCode::Valid);
     }
+    if args.story {
+        page(
+            &story(&saved.run()).with_context(|| args.run.display().to_string()).usage()?,
+            !args.no_pager,
+        )?;
+        return Ok(ExitCode::Valid);
+    }
     let mut text = columns::lines(&saved.run(), &look(&args.look)).join("\n");
     text.push('\n');
     let wants_messages =
@@ -37,6 +46,17 @@ pub(super) fn logs(args: &LogsArgs) -> Result<ExitCode, Failure> {
     }
     page(&text, !args.no_pager)?;
     Ok(ExitCode::Valid)
+}
+
+fn story(run: &Run<'_>) -> anyhow::Result<String> {
+    let violation = run
+        .violation()
+        .context("this run has no violation, so it has no story: leave out --story")?;
+    let story = Story::of(run, violation)
+        .context("a test has no nodes, so it has no story: leave out --story")?;
+    let title = format!("{} violated: {}", violation.property, one_line(&violation.summary));
+    let lines = [title].into_iter().chain(chaos_story::text::lines(&story));
+    Ok(lines.map(|line| without_ci_commands(&line) + "\n").collect())
 }
 
 /// Explains what to name instead if the path is not the folder of a run.

@@ -7,6 +7,7 @@ use chaos::story::{self, Run};
 use chaos::text;
 use chaos_node::{Nanos, Observation};
 use chaos_property::Timeline;
+use chaos_story::{Emphasis, Row, Story};
 use schemars::JsonSchema;
 use serde::Serialize;
 use std::borrow::Cow;
@@ -26,6 +27,9 @@ pub struct EvidenceReport {
     time: u64,
     /// What contradicts each other.
     facts: Vec<LineReport>,
+    /// The steps of nodes that led to it, as the report shows them. A test has none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    story: Vec<RowReport>,
     /// The operations that show it, or else the last ones before it.
     operations: Vec<OperationReport>,
     /// The last faults before it.
@@ -35,6 +39,20 @@ pub struct EvidenceReport {
     /// The end of the log of the first node that had crashed by then, such as a stack trace.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     crash: Vec<String>,
+}
+
+#[derive(Serialize, JsonSchema)]
+struct RowReport {
+    time: u64,
+    /// Several if they reacted alike to one broadcast, and none for a fault or a fold.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    nodes: String,
+    /// Its lines in `chaos logs --story`: what triggered the step (←), what it did (⇒), the verdict (✗) and the state.
+    lines: Vec<String>,
+    /// The steps that were left out before it, or that it folds.
+    hidden: usize,
+    /// Whether the verdict names it.
+    anchor: bool,
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -94,12 +112,28 @@ impl EvidenceReport {
             sentence: violation.summary.clone(),
             time: time.0,
             facts: last(facts),
+            story: Story::of(run, violation).as_ref().map(rows).unwrap_or_default(),
             operations,
             faults: last(faults),
             log: log(run, &moments),
             crash: crash(run, time),
         }
     }
+}
+
+fn rows(story: &Story<'_>) -> Vec<RowReport> {
+    let report = |row: &Row| RowReport {
+        time: row.time.0,
+        nodes: story.names(&row.nodes),
+        lines: chaos_story::text::cells(row)
+            .iter()
+            .flatten()
+            .map(|line| line.trim_start().to_owned())
+            .collect(),
+        hidden: row.hidden.count,
+        anchor: row.emphasis == Emphasis::Anchor,
+    };
+    story.rows.iter().map(report).collect()
 }
 
 fn operations(run: &Run<'_>, violation: &Violation, time: Nanos) -> Vec<OperationReport> {

@@ -7,6 +7,7 @@
 //! trace.jsonl    the observations of nodes
 //! faults.jsonl   what became of each fault
 //! messages.jsonl a header, then the messages between nodes, if they were recorded
+//! steps.jsonl    for a failure in the simulator, the steps of nodes
 //! traffic.pcapng the packets between real nodes, if they were captured
 //! nodes/n1/      stderr.log, and notes.log with the node's notes and roles
 //! written/       in real time, the files that it wrote to the working directory; written.txt lists them
@@ -57,6 +58,8 @@ pub const PAGE: &str = "report.html";
 
 /// The packets of a run, in its folder.
 pub(crate) const PACKETS: &str = "traffic.pcapng";
+
+const STEPS: &str = "steps.jsonl";
 
 /// The smallest case of a run, in its folder.
 pub const SHRUNK: &str = "shrunk";
@@ -194,6 +197,9 @@ fn write_files(folder: &Path, run: &Run<'_>) -> Result<(), FolderError> {
             json_lines(out, &messages.sent)
         })
     }));
+    if run.violation().is_some() && !execution.facts.steps.is_empty() {
+        written.push(put(folder, STEPS, |out| json_lines(out, &execution.facts.steps)));
+    }
     written.extend((1..).map(NodeId).zip(&execution.nodes).map(|(id, node)| {
         let own = folder.join("nodes").join(id.to_string());
         create(&own)?;
@@ -351,6 +357,9 @@ pub fn read(folder: &Path) -> Result<SavedRun, FolderError> {
         let left_out = messages.left_out;
         let sent = messages.collect::<Result<_, _>>()?;
         saved.execution.messages = Some(Messages { sent, left_out });
+        if folder.join(STEPS).exists() {
+            saved.execution.facts.steps = lines(&folder.join(STEPS))?.collect::<Result<_, _>>()?;
+        }
     }
     Ok(saved)
 }

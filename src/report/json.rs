@@ -4,7 +4,7 @@
 
 use super::checks::{Checked, checks};
 use super::evidence::EvidenceReport;
-use super::folder::read_without_messages;
+use super::folder;
 use super::line_coverage::CoverageReport;
 use super::recoveries::{self, RecoveryReport};
 use super::words;
@@ -399,7 +399,7 @@ impl Counts {
 }
 
 fn evidence(finding: &Finding<'_>, end: &CampaignEnd) -> Option<EvidenceReport> {
-    let saved = read_without_messages(&end.start.out.join(finding.folder()?)).ok()?;
+    let saved = folder::read(&end.start.out.join(finding.folder()?)).ok()?;
     let mut violations = saved.outcomes.iter().filter_map(Outcome::violation);
     let own = violations.find(|violation| violation.property.name() == finding.id.property());
     Some(EvidenceReport::of(&saved.run(), own.or(saved.run().violation())?))

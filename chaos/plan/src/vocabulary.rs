@@ -13,14 +13,18 @@ pub(crate) fn register(target: &'static dyn Target) {
     TARGETS.write().unwrap_or_else(PoisonError::into_inner).insert(target.name(), target);
 }
 
+/// The target of a stored run, if this program has it.
+pub fn target(name: &str) -> Option<&'static dyn Target> {
+    TARGETS.read().unwrap_or_else(PoisonError::into_inner).get(name).copied()
+}
+
 /// See [`Target::vocabulary`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Vocabulary(&'static [(&'static str, &'static str)]);
 
 impl Vocabulary {
-    pub fn of(target: &str, options: &Options) -> Vocabulary {
-        let targets = TARGETS.read().unwrap_or_else(PoisonError::into_inner);
-        Vocabulary(targets.get(target).map_or(&[], |target| target.vocabulary(options)))
+    pub fn of(name: &str, options: &Options) -> Vocabulary {
+        Vocabulary(target(name).map_or(&[], |target| target.vocabulary(options)))
     }
 
     /// Replaces the words in a sentence of chaos. Quoted text and names with a hyphen stay.

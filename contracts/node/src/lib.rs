@@ -127,6 +127,16 @@ pub trait Node: Send {
 
     /// A client sent a request. To answer it, now or later, reply to `ticket`.
     fn request(&mut self, ctx: &mut Context<'_>, ticket: Ticket, request: Request);
+
+    /// The state behind the node's decisions, as names and values, such as `("vote", "n2")`. The story of a failure
+    /// shows which step changed them. `now` is the node's own time.
+    ///
+    /// The simulator asks after each step, but only when it repeats a run for its report. If a name contains a key of
+    /// the workload or a leased resource, stories about other keys and resources leave that variable out.
+    fn variables(&self, now: Nanos) -> Vec<(String, String)> {
+        let _ = now;
+        Vec::new()
+    }
 }
 
 #[cfg(test)]

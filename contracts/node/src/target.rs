@@ -85,9 +85,23 @@ pub trait Target: Sync {
 
     /// Describes a message between nodes in one line for logs and pages: `t3 RequestVote last=4@2`.
     /// `None` if the bytes are not a message, or the target describes none.
+    ///
+    /// A story reads these fields from the line: the first word without digits is the kind, `t3` or `e3` is the term or
+    /// epoch, `4@2` is entry 4 of term 2, and `c1@v2` is version 2 of the leased resource 1.
     fn describe(&self, message: &[u8]) -> Option<String> {
         let _ = message;
         None
+    }
+
+    /// Describes the result of an operation for a story, such as `token 7`. `None` if the value speaks for itself.
+    fn describe_result(&self, function: &str, result: &Value) -> Option<String> {
+        let _ = (function, result);
+        None
+    }
+
+    /// The names of its timers for a story, in the order of their numbers.
+    fn timers(&self) -> &'static [&'static str] {
+        &[]
     }
 
     /// The client operations that a message between nodes carries, so that pages can follow an

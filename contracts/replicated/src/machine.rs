@@ -105,6 +105,18 @@ impl Machine {
         }
     }
 
+    /// Its keys, and the last command of each session, for [`chaos_node::Node::variables`].
+    #[must_use]
+    pub fn variables(&self) -> Vec<(String, String)> {
+        let data =
+            self.data.iter().map(|(key, value)| (key.plain().to_string(), value.to_string()));
+        let sessions = self
+            .sessions
+            .iter()
+            .map(|(id, session)| (format!("session[{id}]"), format!("#{}", session.sequence)));
+        data.chain(sessions).collect()
+    }
+
     /// Encodes the state for a snapshot.
     #[must_use]
     pub fn image(&self) -> Vec<u8> {

@@ -50,7 +50,7 @@ fn requests(run: &Run<'_>, operations: &[&Operation]) -> Markup {
     }))
 }
 
-/// The counterexample of a violation of a history, or nothing for other violations.
+/// The counterexample of a violation of a history, or the explanation of another violation.
 pub(super) fn counterexample(
     run: &Run<'_>,
     violation: &Violation,
@@ -62,7 +62,7 @@ pub(super) fn counterexample(
     let attempts = Attempts::of(run, violation);
     let events = attempts.as_ref().map_or(&violation.events, |attempts| &attempts.events);
     let all: Vec<_> = operations.iter().filter(|op| events.contains(&op.index)).collect();
-    let Some(culprit) = culprit(&all, violation) else { return html! {} };
+    let Some(culprit) = culprit(&all, violation) else { return explanation(violation) };
     let start = match &attempts {
         Some(attempts) => attempts.retold.start.as_deref(),
         None => violation.start.as_deref(),
@@ -115,6 +115,18 @@ pub(super) fn counterexample(
                         }
                     }
                 }
+            }
+        }
+    }
+}
+
+/// For a violation without operations.
+fn explanation(violation: &Violation) -> Markup {
+    html! {
+        @if !violation.story.is_empty() {
+            section #counterexample {
+                h2 { "Explanation" }
+                pre.story { @for line in &violation.story { (text::one_line(line)) "\n" } }
             }
         }
     }

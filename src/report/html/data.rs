@@ -8,24 +8,21 @@
 //! violation, and the page says how much is missing.
 
 use crate::report::words;
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
 use chaos::check::{self, Violation};
 use chaos::facts::LogLine;
+use chaos::plan::Property;
+use chaos::story::{self, Run, columns};
 use chaos::story::{
     Operation, Outcome, elections, followed, leases, nodes, outage_name, outages, roles,
 };
-use chaos::story::{Run, columns};
 use chaos::text::bare;
 use chaos::{facts::log_times, plan, text};
 use chaos_node::{LeaseFact, Nanos, NodeId, Observation, OperationId, Role};
 use chaos_property::{Drop, FaultRecord, MessageRecord, OutageKind, Timeline, Traced};
-use flate2::Compression;
-use flate2::write::GzEncoder;
+use chaos_story::message_kind;
 use rustc_hash::FxHashMap;
 use serde::{Serialize, Serializer};
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::{self, Write};
 use std::ops::Range;
 
 const MOST_MESSAGES: usize = 1_000_000;
@@ -38,6 +35,10 @@ const OTHERS: &str = "others";
 const MOST_TEXT: usize = 24 << 20;
 /// Characters of one text.
 const LONGEST: usize = 300;
+/// Fewer operations have no quantiles.
+const MIN_LATENCIES: usize = 20;
+/// The violations that latencies and rates help to explain.
+const OF_TIME: [Property; 3] = [Property::RECOVERY, Property::AVAILABILITY, Property::HEALTH];
 
 #[derive(Serialize)]
 pub(super) struct Data {
@@ -53,6 +54,8 @@ pub(super) struct Data {
     window: [u64; 2],
     /// When the violation became visible.
     moment: Option<u64>,
+    /// Whether the chart of latencies says something.
+    has_latencies: bool,
     facts: Vec<Fact>,
     faults: Vec<Fault>,
     /// The leases that the violation is about.
@@ -180,7 +183,7 @@ impl Data {
         sorted.sort_by_key(|operation| operation.call);
         let guilty = &violation.map_or(Vec::new(), |violation| run.blamed(violation, operations));
         let names = run.names();
-        let clients = run.plan.client_numbers().count();
+        let ids = story::operation_ids(sorted.iter().copied(), run.plan);
         Data {
             nodes,
             names: names.services().to_vec(),
@@ -189,6 +192,8 @@ impl Data {
             end: micros(end),
             window: [micros(window.start), micros(window.end)],
             moment: moment.map(micros),
+            has_latencies: operations.len() >= MIN_LATENCIES
+                && violation.is_none_or(|violation| OF_TIME.contains(&violation.property)),
             facts: violation.map_or(&[][..], |v| &v.facts).iter().map(fact).collect(),
             faults: run.faults().iter().map(fault).collect(),
             leases: violation.map(|v| leases_of(v, &execution.trace)).unwrap_or_default(),
@@ -203,23 +208,12 @@ impl Data {
                     missing,
                     nodes,
                     focus,
-                    &rows(&sorted, clients),
+                    &ids.into_iter().zip(0..).collect(),
                     &mut texts,
                 )
             }),
             texts,
         }
-    }
-
-    /// The same run gives the same bytes.
-    pub(super) fn encoded(&self) -> String {
-        let mut gzip = GzEncoder::new(Vec::new(), Compression::new(5));
-        // The encoder clears its whole output buffer at each write, so it gets one.
-        let json = serde_json::to_vec(self).map_err(io::Error::from);
-        let written = json.and_then(|json| gzip.write_all(&json));
-        // Writing into memory does not fail.
-        let bytes = written.and_then(|()| gzip.finish()).unwrap_or_default();
-        STANDARD.encode(bytes)
     }
 }
 
@@ -326,23 +320,6 @@ fn leases_of(violation: &Violation, trace: &[Traced]) -> BTreeSet<u64> {
         _ => None,
     };
     trace.iter().filter_map(lease).collect()
-}
-
-/// The rows of operations by their ids in messages. Each session numbers its operations from 1, and a client
-/// has a new one after an unknown outcome.
-fn rows(sorted: &[&Operation], clients: u64) -> BTreeMap<OperationId, usize> {
-    let mut next: BTreeMap<u64, OperationId> = BTreeMap::new();
-    let ids = sorted.iter().map(|operation| {
-        let first = OperationId { session: operation.process, sequence: 1 };
-        let next = next.entry(operation.process).or_insert(first);
-        let id = *next;
-        *next = match operation.outcome {
-            Outcome::Info => OperationId { session: id.session + clients, sequence: 1 },
-            Outcome::Ok | Outcome::Fail => OperationId { sequence: id.sequence + 1, ..id },
-        };
-        id
-    });
-    ids.zip(0..).collect()
 }
 
 impl Operations {
@@ -510,7 +487,8 @@ impl Messages {
         self.took.push(message.arrived.first().map_or(-1, |at| under_way(at) as i64));
         self.from.push(message.from.0);
         self.to.push(message.to.0);
-        self.kind.push(self.kinds.add(kind(message)));
+        self.kind
+            .push(self.kinds.add(message.text.as_deref().and_then(message_kind).unwrap_or(OTHERS)));
         self.again.extend(message.arrived.iter().skip(1).map(|at| (row, under_way(at))));
         self.dropped.extend(message.dropped.map(|why| match why {
             Drop::Loss => (row, -1),
@@ -525,30 +503,23 @@ impl Messages {
     }
 }
 
-/// The first word of a message: `AppendEntries` of `t3 AppendEntries prev=7@2`.
-fn kind(message: &MessageRecord) -> &str {
-    let text = message.text.as_deref().unwrap_or_default();
-    let mut words = text.split(|c: char| !c.is_ascii_alphabetic() && c != '-');
-    words.find(|word| word.len() > 2).unwrap_or(OTHERS)
-}
-
 impl Logs {
     /// Keeps rare lines rather than those that nodes write for every operation.
     fn of(run: &Run<'_>, nodes: u16, focus: Nanos, texts: &mut Texts) -> Logs {
         let (execution, names) = (run.execution, &run.names());
-        let (printed, sent) = (log_times::lines(execution), payloads(run));
+        let printed = log_times::lines(execution);
         let known = execution.log().filter(|line| (1..=nodes).contains(&line.traced.node.0));
         let (frequent, rare): (Vec<_>, Vec<_>) = known.partition(is_frequent);
         let [frequent, rare] =
             [&frequent, &rare].map(|lines| Vec::from_iter(lines.iter().map(|line| &*line.traced)));
         let near = |lines: &[&Traced], room| nearest(lines, |traced| traced.time, focus, room);
         let mut kept = rare[near(&rare, MOST_LOG_LINES)].to_vec();
-        for lines in [&printed, &sent] {
-            kept.extend(&lines[nearest(lines, |it| it.time, focus, MOST_LOG_LINES - kept.len())]);
-        }
+        kept.extend(
+            &printed[nearest(&printed, |line| line.time, focus, MOST_LOG_LINES - kept.len())],
+        );
         kept.extend(&frequent[near(&frequent, MOST_LOG_LINES - kept.len())]);
         kept.sort_by_key(|traced| traced.time);
-        let left_out = rare.len() + printed.len() + sent.len() + frequent.len() - kept.len();
+        let left_out = rare.len() + printed.len() + frequent.len() - kept.len();
         let mut table = Logs { left_out, ..Logs::default() };
         for traced in kept {
             let line = columns::named_line(&traced.observation, names, run.vocabulary());
@@ -559,24 +530,6 @@ impl Logs {
         }
         table
     }
-}
-
-/// What a user's programs sent, and what was dropped. They report little else, so it stands among their log lines.
-fn payloads(run: &Run<'_>) -> Vec<Traced> {
-    let (Some(messages), Some(_)) = (&run.execution.messages, &run.plan.target.server) else {
-        return Vec::new();
-    };
-    let names = run.names();
-    let line = |message: &MessageRecord| Traced {
-        time: message.time,
-        node: message.from,
-        clock: message.time,
-        observation: Observation::Note {
-            topic: "send".to_owned(),
-            text: columns::sent(message, &names),
-        },
-    };
-    messages.sent.iter().filter(|it| it.size > 0 || it.dropped.is_some()).map(line).collect()
 }
 
 /// Whether nodes report this for every operation.
@@ -627,7 +580,7 @@ mod tests {
         let operations = story::operations(&Timeline::of(&sample.execution));
         let window = Nanos::from_millis(1_400)..Nanos::from_millis(1_800);
         let data = Data::of(&sample.run(), &operations, window, Nanos::from_millis(4_010));
-        let bytes = STANDARD.decode(data.encoded()).unwrap();
+        let bytes = STANDARD.decode(crate::report::html::compressed(&data)).unwrap();
         serde_json::from_reader(GzDecoder::new(&bytes[..])).unwrap()
     }
 

@@ -10,6 +10,7 @@ mod machine;
 mod run;
 mod search;
 pub(super) mod sources;
+mod story;
 #[cfg(backend)]
 mod why;
 
@@ -20,13 +21,19 @@ pub(super) use run::{with_link, with_name};
 #[cfg(backend)]
 pub(super) use why::with_why;
 
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use chaos::facts::notes::Exchange;
 use chaos::text;
+use flate2::Compression;
+use flate2::write::GzEncoder;
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 use percent_encoding::{AsciiSet, percent_encode};
+use serde::Serialize;
+use std::io::{self, Write};
 use std::path::Path;
 
-const STYLE: &str = include_str!("page.css");
+const STYLE: &str = concat!(include_str!("page.css"), include_str!("story.css"));
 const SCRIPT: &str = include_str!("page.js");
 
 /// Nothing is loaded from anywhere.
@@ -63,6 +70,17 @@ fn page(title: &str, stage: Stage, content: &Markup) -> String {
         }
     };
     page.into_string()
+}
+
+/// JSON as gzip in base64, which browsers decode. The same data gives the same bytes.
+fn compressed(data: &impl Serialize) -> String {
+    let mut gzip = GzEncoder::new(Vec::new(), Compression::new(5));
+    // The encoder clears its whole output buffer at each write, so it gets one.
+    let json = serde_json::to_vec(data).map_err(io::Error::from);
+    let written = json.and_then(|json| gzip.write_all(&json));
+    // Writing into memory does not fail.
+    let bytes = written.and_then(|()| gzip.finish()).unwrap_or_default();
+    STANDARD.encode(bytes)
 }
 
 /// The names in a folder, as links. Those of folders end with a slash.

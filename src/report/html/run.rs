@@ -1,22 +1,23 @@
-//! The page of one run: the violation, the command that reproduces it, the evidence, the timeline, and then
-//! all details.
+//! The report of one run: the violation, its story, the command that reproduces it, the counterexample, the timeline,
+//! and then all details.
 
 use super::counterexample::counterexample;
 use super::data::Data;
-use super::{Stage, machine, page, steps, with_code};
+use super::{Stage, compressed, machine, page, steps, with_code};
 use crate::record::Status;
 use crate::report::words;
 use chaos::check::PropertyExt;
 use chaos::check::allowed_loss::Excused;
-use chaos::check::{Fact, Outcome, Verdict, Violation};
+use chaos::check::{Outcome, Verdict, Violation};
 use chaos::finding::failures;
 use chaos::plan::{Names, Property};
 use chaos::story::Run;
-use chaos::story::{self, Operation, nodes, outages, roles};
+use chaos::story::{self, Operation};
 use chaos::text;
 use chaos::workload::steps_of;
-use chaos_node::{Nanos, NodeId, Role};
+use chaos_node::{Nanos, NodeId};
 use chaos_property::{FaultRecord, NodeRecord, Repeat, Timeline};
+use chaos_story::Story;
 use maud::{Markup, PreEscaped, html};
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -28,11 +29,12 @@ const MOST_NOTES: usize = 200;
 /// The last bytes of a node's standard error that are shown.
 const MOST_STDERR: usize = 8 << 10;
 
-const SCRIPT: [&str; 7] = [
+const SCRIPT: [&str; 8] = [
     include_str!("script/data.js"),
     include_str!("script/draw.js"),
     include_str!("script/timeline.js"),
-    include_str!("script/messages.js"),
+    include_str!("script/view.js"),
+    include_str!("script/story.js"),
     include_str!("script/rates.js"),
     include_str!("script/logs.js"),
     include_str!("script/explore.js"),
@@ -74,11 +76,15 @@ pub fn run_page(run: &Run<'_>) -> String {
     let data = Data::of(run, &operations, window.clone(), end(run));
     let names = run.names();
     story::name_nodes(&mut operations, &names);
+    let story = violation.and_then(|violation| Story::of(run, violation));
+    // A test is one operation without faults, and only its output says something.
+    let has_cluster = !run.plan.target.is_test();
     let content = html! {
         (header(run, violation))
-        @if let Some(violation) = violation {
+        @if let Some(story) = &story { (super::story::section(story)) }
+        (reproduction(run))
+        @if let (Some(violation), true) = (violation, has_cluster) {
             (counterexample(run, violation, &operations))
-            (facts(violation, &names))
         }
         @let script = steps_of(run.plan);
         @if !script.is_empty() {
@@ -89,42 +95,57 @@ pub fn run_page(run: &Run<'_>) -> String {
             }
         }
         (machine::section(run))
-        (timeline(run))
-        (operation_table(&operations, &guilty, &window))
-        (faults(run))
+        @if has_cluster {
+            (timeline(run))
+            (operation_table(&operations, &guilty, &window, violation.and_then(|violation| violation.time)))
+            (faults(run))
+        }
         (checks(run.outcomes, violation))
         section #nodes {
-            h2 { "Nodes" }
+            h2 { @if has_cluster { "Nodes" } @else { "Output" } }
             @for (id, record) in (1..).map(NodeId).zip(&run.execution.nodes) {
                 (node(run, id, record))
             }
         }
         (about_run(run))
-        script #run-data type="text/plain" { (data.encoded()) }
-        script { "'use strict';\n{\n" @for part in SCRIPT { (PreEscaped(part)) } "}\n" }
+        @if has_cluster {
+            script #run-data type="text/plain" { (compressed(&data)) }
+            script { "'use strict';\n{\n" @for part in SCRIPT { (PreEscaped(part)) } "}\n" }
+        }
     };
     let what = violation.map_or(words::status(run.status()), |v| v.property.name());
     let workload = text::one_line(&run.plan.workload);
     page(&format!("{what} · {workload} · {}", run.plan.name()), Stage::Ended, &content)
 }
 
-/// The part of a run to show first: around the violation, with those of its facts and operations that are near.
+/// The part of a run to show first: from the last fault before the violation, or its first fact, to its last fact.
 fn window(run: &Run<'_>, violation: Option<&Violation>, blamed: &[&Operation]) -> Range<Nanos> {
-    const BEFORE: Nanos = Nanos::from_millis(300);
-    const AFTER: Nanos = Nanos::from_millis(100);
-    const FARTHEST: Nanos = Nanos::from_millis(1_500);
-    let end = end(run);
-    // Their moment is only the end of a wait. The cause is among the faults.
-    if violation.is_some_and(|it| [Property::RECOVERY, Property::HEALTH].contains(&it.property)) {
-        return Nanos::ZERO..end.max(Nanos(1));
-    }
-    let moment = violation.and_then(|violation| violation.time).unwrap_or(end);
-    let facts = || violation.into_iter().flat_map(|v| &v.facts).map(|fact| fact.time);
-    let times = facts().chain(blamed.iter().map(|operation| operation.call));
-    let near = times.filter(|time| moment.saturating_sub(*time) <= FARTHEST).min();
-    let from = near.unwrap_or(moment).min(moment).saturating_sub(BEFORE);
-    let to = facts().max().unwrap_or(moment).max(moment) + AFTER;
-    from..to.min(end).max(from + Nanos(1))
+    /// How long the reaction to the faults is shown if a deadline was missed, which may be minutes later.
+    const REACTION: Nanos = Nanos::from_secs(3);
+    const MIN_MARGIN: Nanos = Nanos::from_micros(500);
+    let end = end(run).max(Nanos(1));
+    let Some(violation) = violation else { return Nanos::ZERO..end };
+    let moment = violation.time.unwrap_or(end);
+    let faults = run
+        .execution
+        .faults
+        .iter()
+        .filter_map(|fault| fault.applied)
+        .filter(|time| *time <= moment);
+    let facts = violation.facts.iter().map(|fact| fact.time);
+    let (from, to) = if [Property::RECOVERY, Property::HEALTH].contains(&violation.property) {
+        (
+            faults.min().unwrap_or_default(),
+            moment.min(run.execution.phases.healed.unwrap_or(moment) + REACTION),
+        )
+    } else {
+        let times =
+            facts.clone().chain(blamed.iter().map(|operation| operation.call)).chain(faults.max());
+        (times.min().unwrap_or_default(), facts.max().unwrap_or(moment).max(moment))
+    };
+    let margin = Nanos(to.saturating_sub(from).0 / 10).max(MIN_MARGIN);
+    let from = from.saturating_sub(margin);
+    from..(to + margin).min(end).max(from + Nanos(1))
 }
 
 /// The time of the last event of a run.
@@ -177,10 +198,6 @@ fn header(run: &Run<'_>, violation: Option<&Violation>) -> Markup {
                 @if !run.plan.allowed_loss.is_some_and(|loss| loss.weakens(violation.property)) {
                     p.demands { (with_code(&run.vocabulary().apply(violation.property.demands()))) }
                 }
-                @if let Some(onset) = violation.onset() {
-                    @let circumstances = circumstances(run, onset);
-                    @if !circumstances.is_empty() { p { "At " (words::at(onset)) ": " (circumstances.join("; ")) "." } }
-                }
             }
             @if !others.is_empty() {
                 p { "Also violated: " a href="#checks" { (others.join(", ")) } "." }
@@ -188,11 +205,19 @@ fn header(run: &Run<'_>, violation: Option<&Violation>) -> Markup {
             @if let Some(trouble) = &run.execution.trouble {
                 p { "Properties that are not violated are unknown: " (with_code(&text::one_line(trouble))) "." }
             }
+            (PreEscaped(LINK))
+        }
+    }
+}
+
+fn reproduction(run: &Run<'_>) -> Markup {
+    html! {
+        section #reproduce {
+            h2 { "Reproduce it" }
             pre.command { code { (text::one_line(run.replay)) } }
             @if run.execution.facts.is_unrepeated {
                 p { "This run was executed once. Only the first run of its kind was executed twice." }
             } @else if let Some(exact) = &run.execution.exact { p { (repeated(&exact.repeat)) } }
-            (PreEscaped(LINK))
         }
     }
 }
@@ -209,75 +234,6 @@ fn repeated(repeat: &Repeat) -> String {
             text::one_line(first),
             text::one_line(second),
         ),
-    }
-}
-
-/// Active faults and leaders at the moment of a violation.
-fn circumstances(run: &Run<'_>, moment: Nanos) -> Vec<String> {
-    let since = |from: Nanos| format!("(since {})", words::at(from));
-    let fault = |fault: &FaultRecord| {
-        let from = fault.applied.filter(|applied| *applied <= moment)?;
-        let active = fault.ended.is_none_or(|ended| ended >= moment);
-        active.then(|| format!("{} {}", text::one_line(&fault.what), since(from)))
-    };
-    let timeline = Timeline::of(run.execution);
-    let leader = |node: NodeId| {
-        let outages = outages(&timeline, node);
-        let down =
-            outages.iter().any(|down| down.from <= moment && down.to.is_none_or(|to| to >= moment));
-        let roles = roles(&timeline, node);
-        let now = roles.iter().rfind(|span| span.from <= moment && span.to >= moment)?;
-        let leads = now.role == Role::Leader && !down;
-        leads.then(|| {
-            let node = run.names().of(node);
-            let term = chaos::story::words::term("of", now.term);
-            if run.plan.target.hides_step_downs() {
-                format!(
-                    "{node} had become leader{term} at {}, and may have stepped down since",
-                    words::at(now.from)
-                )
-            } else {
-                format!("{node} considered itself leader{term} {}", since(now.from))
-            }
-        })
-    };
-    let faults = run.faults();
-    faults
-        .iter()
-        .filter_map(fault)
-        .chain(
-            nodes(run.execution, run.plan.nodes)
-                .filter_map(leader)
-                .map(|text| run.vocabulary().apply(&text)),
-        )
-        .collect()
-}
-
-/// The facts of a violation, numbered as on the timeline.
-fn facts(violation: &Violation, names: &Names) -> Markup {
-    let fact = |number: usize, fact: &Fact| {
-        html! {
-            li id={ "fact" (number) } {
-                span.number { (number) }
-                span.time { (words::at(fact.time)) }
-                @if let Some(node) = fact.node { strong { (names.of(node)) } " " }
-                (with_code(&text::one_line(&fact.text)))
-            }
-        }
-    };
-    html! {
-        @if !violation.facts.is_empty() {
-            section #facts {
-                h2 {
-                    @if violation.facts.len() == 1 { "The fact that contradicts the property" }
-                    @else { "The facts that contradict each other" }
-                }
-                ol.facts { @for (number, each) in (1..).zip(&violation.facts) { (fact(number, each)) } }
-                @if !violation.story.is_empty() {
-                    pre.story { @for line in &violation.story { (text::one_line(line)) "\n" } }
-                }
-            }
-        }
     }
 }
 
@@ -330,6 +286,7 @@ fn operation_table(
     operations: &[Operation],
     guilty: &BTreeSet<u64>,
     window: &Range<Nanos>,
+    moment: Option<Nanos>,
 ) -> Markup {
     let wanted = |op: &&Operation| guilty.contains(&op.index) || op.overlaps(window);
     let all: Vec<_> = operations.iter().filter(wanted).collect();
@@ -342,7 +299,7 @@ fn operation_table(
             h2 { "Operations" }
             p {
                 "From " (words::at(window.start)) " to " (words::at(window.end))
-                @if !guilty.is_empty() { ", and those of the violation (✗)" }
+                @if !guilty.is_empty() { ", and those of the violation (●). ✗ marks the result that shows it" }
                 ". "
                 @if shown.len() < all.len() {
                     "Only the last " (shown.len()) " of " (words::grouped(all.len() as u64)) " are shown. "
@@ -365,7 +322,7 @@ fn operation_table(
                         }
                     }
                     tbody {
-                        @for op in shown { (operation_row(op, guilty.contains(&op.index), has_nodes)) }
+                        @for op in shown { (operation_row(op, guilty.contains(&op.index), moment, has_nodes)) }
                     }
                 }
             }
@@ -373,12 +330,12 @@ fn operation_table(
     }
 }
 
-fn operation_row(op: &Operation, guilty: bool, has_nodes: bool) -> Markup {
+fn operation_row(op: &Operation, guilty: bool, moment: Option<Nanos>, has_nodes: bool) -> Markup {
     let cell = |text: &str, most: usize| text::shortened(&text::one_line(text), most).into_owned();
     let took = op.ret.map(|ret| words::span(ret.saturating_sub(op.call)));
     html! {
         tr.guilty[guilty] id={ "op" (op.index) } {
-            td { @if guilty { "✗" } }
+            td { @if guilty && op.ret == moment { "✗" } @else if guilty { "●" } }
             td { (op.process) }
             td { code { (cell(&op.asked(), 120)) } }
             td class=(op.outcome.name()) {
@@ -485,7 +442,7 @@ fn node(run: &Run<'_>, id: NodeId, record: &NodeRecord) -> Markup {
     let (stderr, cut) = text::tail(&record.stderr, MOST_STDERR);
     let earlier = |file: &str| format!("(earlier lines are in nodes/{id}/{file})\n");
     html! {
-        details open[record.crashed.is_some()] {
+        details open[record.crashed.is_some() || run.plan.target.is_test()] {
             summary {
                 strong { (run.names().of(id)) } " " (words::count(u64::from(record.starts), "start"))
                 @if let Some(crash) = &record.crashed {
@@ -495,7 +452,7 @@ fn node(run: &Run<'_>, id: NodeId, record: &NodeRecord) -> Markup {
                 ", " (words::count(notes.len() as u64, "note"))
                 @if record.stderr.is_empty() { ", nothing on standard error" }
             }
-            @if !notes.is_empty() {
+            @if !notes.is_empty() && !run.plan.target.is_test() {
                 pre.log {
                     @if notes.len() > MOST_NOTES { (earlier("notes.log")) }
                     @for note in &notes[notes.len().saturating_sub(MOST_NOTES)..] {

@@ -165,16 +165,16 @@ impl BullyNode {
             && self.is_enough(promised.len())
         {
             self.saved.table = best.clone();
-            self.lead(ctx);
+            self.lead(ctx, promised.clone());
         }
     }
 
-    fn lead(&mut self, ctx: &mut Context<'_>) {
+    fn lead(&mut self, ctx: &mut Context<'_>, promises: BTreeSet<NodeId>) {
         let epoch = self.saved.epoch;
         self.saved.table.epoch = epoch;
         self.saved.table.version = 1;
         self.save(ctx);
-        self.role = Role::Leader(Leadership::new(epoch, ctx.now()));
+        self.role = Role::Leader(Leadership::new(epoch, promises, ctx.now()));
         self.leader = Some(self.id);
         ctx.disarm(TIMEOUT);
         self.report(ctx);

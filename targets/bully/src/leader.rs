@@ -6,15 +6,17 @@ use crate::message::Message;
 use crate::mutant::Mutant;
 use crate::node::{BEAT, BullyNode, Role};
 use chaos_node::{Context, Nanos, NodeId, Reply, Ticket};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The state of a leader.
 #[derive(Debug)]
 pub(crate) struct Leadership {
     pub(crate) epoch: u64,
     since: Nanos,
+    /// The nodes whose promises elected it. Only stories need them.
+    pub(crate) promises: BTreeSet<NodeId>,
     /// The version of the table that each other node has stored, and when it last confirmed one.
-    kept: BTreeMap<NodeId, (u64, Nanos)>,
+    pub(crate) kept: BTreeMap<NodeId, (u64, Nanos)>,
     /// Replies that wait until enough nodes have stored a version.
     pub(crate) waiting: Vec<Waiter>,
 }
@@ -30,8 +32,8 @@ pub(crate) struct Waiter {
 }
 
 impl Leadership {
-    pub(crate) fn new(epoch: u64, now: Nanos) -> Leadership {
-        Leadership { epoch, since: now, kept: BTreeMap::new(), waiting: Vec::new() }
+    pub(crate) fn new(epoch: u64, promises: BTreeSet<NodeId>, now: Nanos) -> Leadership {
+        Leadership { epoch, since: now, promises, kept: BTreeMap::new(), waiting: Vec::new() }
     }
 
     /// How many nodes have stored this version, including the leader.

@@ -34,7 +34,7 @@ mod table;
 
 use chaos_node::{
     ConfigError, FENCED_LOCK, Nanos, Node, NodeConfig, NodeId, Operation, Options, Profile,
-    Promise, Target,
+    Promise, Target, Value,
 };
 use mark::Mark;
 use mutant::Mutant;
@@ -99,6 +99,23 @@ impl Target for Bully {
 
     fn describe(&self, message: &[u8]) -> Option<String> {
         message::Message::parse(message).map(|message| message.to_string())
+    }
+
+    fn describe_result(&self, function: &str, result: &Value) -> Option<String> {
+        Some(match (function, result) {
+            ("who", Value::List(pair)) => {
+                format!("{} in epoch {}", pair.first()?.plain(), pair.get(1)?)
+            }
+            (_, Value::Int(token)) => format!("token {token}"),
+            ("acquire", Value::Bool(false)) => "held by another".to_owned(),
+            ("release", Value::Bool(false)) | ("holder", Value::Nil) => "not held".to_owned(),
+            ("release", Value::Nil) => "released".to_owned(),
+            _ => return None,
+        })
+    }
+
+    fn timers(&self) -> &'static [&'static str] {
+        &["election", "heartbeat"]
     }
 
     fn implies(

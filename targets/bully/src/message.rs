@@ -39,9 +39,9 @@ impl fmt::Display for Message {
             Message::Election => write!(f, "Election"),
             Message::Answer => write!(f, "Answer"),
             Message::Coordinator { epoch, table } => {
-                write!(f, "Coordinator e{epoch} table={}.{}", table.epoch, table.version)
+                write!(f, "Coordinator e{epoch} table={}", table.name())
             }
-            Message::Kept { epoch, version } => write!(f, "Kept e{epoch} table={version}"),
+            Message::Kept { epoch, version } => write!(f, "Kept e{epoch} table=e{epoch}#{version}"),
             Message::Ask { round } => write!(f, "Ask #{round}"),
             Message::Hears { round, leader: Some(leader) } => {
                 write!(f, "Hears #{round} {leader}")
@@ -49,7 +49,7 @@ impl fmt::Display for Message {
             Message::Hears { round, leader: None } => write!(f, "Hears #{round} no leader"),
             Message::Claim { epoch } => write!(f, "Claim e{epoch}"),
             Message::Promise { epoch, table } => {
-                write!(f, "Promise e{epoch} table={}.{}", table.epoch, table.version)
+                write!(f, "Promise e{epoch} table={}", table.name())
             }
             Message::Refuse { epoch } => write!(f, "Refuse e{epoch}"),
         }

@@ -171,4 +171,29 @@ impl Node for BullyNode {
         self.on_request(ctx, ticket, &request);
         self.report(ctx);
     }
+
+    fn variables(&self, _now: Nanos) -> Vec<(String, String)> {
+        let listed = |nodes: &BTreeSet<NodeId>| {
+            Vec::from_iter(nodes.iter().map(ToString::to_string)).join(" ")
+        };
+        let mut all = Vec::new();
+        if let (Some(node), true) = (self.saved.promised, self.settings.has_quorum()) {
+            all.push(("promised".to_owned(), format!("e{} to {node}", self.saved.epoch)));
+        }
+        match &self.role {
+            Role::Checking { missing, .. } => {
+                all.push(("miss the leader".to_owned(), listed(missing)))
+            }
+            Role::Claiming { promised, .. } => all.push(("promises".to_owned(), listed(promised))),
+            Role::Leader(leadership) => {
+                all.push(("promises".to_owned(), listed(&leadership.promises)));
+                for (node, (version, _)) in &leadership.kept {
+                    all.push((format!("kept[{node}]"), format!("#{version}")));
+                }
+            }
+            Role::Follower | Role::Electing | Role::Waiting => {}
+        }
+        all.extend(self.saved.table.variables());
+        all
+    }
 }

@@ -43,6 +43,22 @@ impl Table {
         (self.epoch, self.version) >= (other.epoch, other.version)
     }
 
+    /// `e5#2` is version 2 of the leader of epoch 5.
+    pub(crate) fn name(&self) -> String {
+        format!("e{}#{}", self.epoch, self.version)
+    }
+
+    pub(crate) fn variables(&self) -> Vec<(String, String)> {
+        let mut all = vec![
+            ("table".to_owned(), self.name()),
+            ("last token".to_owned(), self.token.to_string()),
+        ];
+        all.extend(
+            self.held.iter().map(|(key, token)| (format!("lock {key}"), format!("token {token}"))),
+        );
+        all
+    }
+
     /// Executes a request, or returns the stored result of a retry.
     pub(crate) fn apply(&mut self, function: Function, request: &Request) -> Reply {
         let Some(key) = request.op.key.as_text() else {

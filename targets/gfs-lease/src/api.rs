@@ -47,3 +47,50 @@ fn region(values: &mut Values, rng: &mut Rng) -> Value {
     let text = record(values).repeat(times as usize);
     Value::List(vec![Value::Int(offset as i64), Value::Text(text)])
 }
+
+/// Names the parts of a result.
+pub(crate) fn describe_result(function: &str, result: &Value) -> Option<String> {
+    let parts = if let Value::List(parts) = result { &parts[..] } else { &[] };
+    Some(match (function, result, parts) {
+        ("create" | "stat" | "write", Value::Int(file), _) => format!("file {file}"),
+        ("create", Value::Bool(false), _) => "it exists".to_owned(),
+        ("stat" | "read" | "content" | "read-snapshot", Value::Nil, _) => "no such file".to_owned(),
+        ("snapshot", Value::Int(snapshot), _) => format!("snapshot {snapshot}"),
+        ("append", _, [file, chunk, offset]) => {
+            format!("file {file}, chunk index {chunk}, offset {offset}")
+        }
+        ("read" | "content", _, [file, Value::List(records)]) => {
+            let text = |record: &Value| match record {
+                Value::List(fields) => fields.last().map(ToString::to_string),
+                _ => None,
+            };
+            match Vec::from_iter(records.iter().filter_map(text)).join(" ") {
+                texts if texts.is_empty() => format!("file {file} without records"),
+                texts => format!("file {file} with records {texts}"),
+            }
+        }
+        ("read" | "content", _, [file, bytes]) => {
+            format!("file {file} with {}", runs(bytes.as_text()?))
+        }
+        ("read-snapshot", _, [snapshot, file]) => {
+            format!("snapshot {snapshot}: {}", describe_result("read", file)?)
+        }
+        ("shadow-stat" | "shadow-read", _, [position, age, value]) => {
+            let value = describe_result(function.strip_prefix("shadow-")?, value)?;
+            format!("{value}, as of log record {position}, at most {age} ms old")
+        }
+        _ => return None,
+    })
+}
+
+/// The written parts of a content with their offsets, without the points between them.
+pub(crate) fn runs(content: &str) -> String {
+    let (mut runs, mut offset) = (Vec::new(), 0);
+    for run in content.split('.') {
+        if !run.is_empty() {
+            runs.push(format!("\"{run}\" at {offset}"));
+        }
+        offset += run.len() + 1;
+    }
+    if runs.is_empty() { "no data".to_owned() } else { runs.join(", ") }
+}

@@ -100,6 +100,14 @@ impl Target for Gfs {
         describe(message)
     }
 
+    fn describe_result(&self, function: &str, result: &Value) -> Option<String> {
+        api::describe_result(function, result)
+    }
+
+    fn timers(&self) -> &'static [&'static str] {
+        &["heartbeat", "retry"]
+    }
+
     fn implies(&self, _: (NodeId, NodeId), message: &[u8], promise: &mut dyn FnMut(Promise<'_>)) {
         if let Some(message) = message::Message::parse(message) {
             promises::implied(&message, promise);

@@ -2,6 +2,8 @@
 
 mod words;
 
+pub(crate) use words::Row;
+
 use crate::master::{Namespace, Record};
 use chaos_node::{Nanos, NodeId, decode};
 use serde::{Deserialize, Serialize};

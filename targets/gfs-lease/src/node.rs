@@ -152,6 +152,14 @@ impl Node for GfsNode {
     fn request(&mut self, ctx: &mut Context<'_>, ticket: Ticket, request: Request) {
         self.act(ctx, |node, out| node.clients.request(out, ticket, &request));
     }
+
+    fn variables(&self, now: Nanos) -> Vec<(String, String)> {
+        match &self.server {
+            Server::Master(master) => master.variables(now),
+            Server::Shadow(shadow) => shadow.variables(),
+            Server::Chunks(chunks) => chunks.variables(now),
+        }
+    }
 }
 
 #[cfg(test)]

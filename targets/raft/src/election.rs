@@ -116,16 +116,18 @@ impl RaftNode {
                 self.ask(ctx);
                 self.count(ctx);
             }
-            Role::Candidate(votes) if votes.won(quorum) => self.become_leader(ctx),
+            Role::Candidate(votes) if votes.won(quorum) => {
+                self.become_leader(ctx, votes.granted().to_vec())
+            }
             Role::Follower(_) | Role::PreCandidate(_) | Role::Candidate(_) | Role::Leader(_) => {}
         }
     }
 
-    fn become_leader(&mut self, ctx: &mut Context<'_>) {
+    fn become_leader(&mut self, ctx: &mut Context<'_>, voters: Vec<NodeId>) {
         let last = self.log.last_index();
         let lags = self.has(Mutant::NewLeaderOldPeers);
         let members = if lags { self.log.quorum_at(self.commit) } else { self.quorum() };
-        self.role = Role::Leader(Leadership::new(self.id, members, last));
+        self.role = Role::Leader(Leadership::new(self.id, voters, members, last));
         self.report_role(chaos_node::Role::Leader);
         self.sync(ctx);
         ctx.arm(ELECTION, self.settings.election_timeout);

@@ -32,6 +32,8 @@ pub(crate) struct Read {
 #[derive(Clone, Debug)]
 pub(crate) struct Leadership {
     id: NodeId,
+    /// The votes that elected it. Only stories need them.
+    pub(crate) voters: Vec<NodeId>,
     pub(crate) peers: Vec<Peer>,
     /// The latest round.
     round: Round,
@@ -42,10 +44,10 @@ pub(crate) struct Leadership {
 }
 
 impl Leadership {
-    pub(crate) fn new(id: NodeId, quorum: &Quorum, last: Index) -> Leadership {
+    pub(crate) fn new(id: NodeId, voters: Vec<NodeId>, quorum: &Quorum, last: Index) -> Leadership {
         let peers = quorum.others(id).map(|id| Peer::new(id, last)).collect();
         let (round, reads) = (Round::default(), VecDeque::new());
-        Leadership { id, peers, round, reads, change: None, reduced: None }
+        Leadership { id, voters, peers, round, reads, change: None, reduced: None }
     }
 
     pub(crate) fn peer(&mut self, id: NodeId) -> Option<&mut Peer> {

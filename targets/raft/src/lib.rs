@@ -45,6 +45,7 @@ mod restore;
 mod settings;
 mod storage;
 mod types;
+mod variables;
 mod votes;
 
 use chaos_node::{
@@ -131,6 +132,10 @@ impl Target for Raft {
 
     fn describe(&self, message: &[u8]) -> Option<String> {
         message::Message::parse(message).ok().map(|message| message.to_string())
+    }
+
+    fn timers(&self) -> &'static [&'static str] {
+        &["election", "heartbeat"]
     }
 
     fn carries(&self, message: &[u8]) -> Vec<OperationId> {

@@ -25,7 +25,7 @@ const PATIENCE: u64 = 10;
 /// A change that a client waits for.
 #[derive(Clone, Debug)]
 pub(crate) struct Change {
-    to: Vec<NodeId>,
+    pub(crate) to: Vec<NodeId>,
     pub(crate) ticket: Ticket,
     since: Nanos,
     /// New nodes may vote once their logs reach this index.

@@ -265,6 +265,10 @@ impl Node for RaftNode {
         self.on_request(ctx, ticket, request);
         self.finish(ctx);
     }
+
+    fn variables(&self, _now: Nanos) -> Vec<(String, String)> {
+        crate::variables::of(self)
+    }
 }
 
 impl RaftNode {

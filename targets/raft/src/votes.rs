@@ -30,6 +30,10 @@ impl Votes {
         answers.push(voter);
     }
 
+    pub(crate) fn granted(&self) -> &[NodeId] {
+        &self.granted
+    }
+
     pub(crate) fn won(&self, quorum: &Quorum) -> bool {
         quorum.reached(&self.granted.iter().copied())
     }

@@ -8,7 +8,7 @@ pub mod words;
 use crate::check::{Outcome as Judged, Status, Violation, foremost};
 use chaos_checker::transactions::in_words;
 use chaos_checker::{Event, EventType, Value};
-use chaos_node::{LeaseFact, Nanos, NodeId, Observation, Role, is_transaction};
+use chaos_node::{LeaseFact, Nanos, NodeId, Observation, OperationId, Role, is_transaction};
 use chaos_plan::facts::Recorded;
 use chaos_plan::plan::{Names, Plan};
 use chaos_plan::vocabulary::Vocabulary;
@@ -113,6 +113,26 @@ pub fn operations(timeline: &Timeline<'_>) -> Vec<Operation> {
         .iter()
         .map(|operation| operation_of(operation.call, operation.end))
         .collect()
+}
+
+/// The ids that operations have in messages. They must be in the order of their calls. Each session numbers its
+/// operations from 1, and a client has a new one after an unknown outcome.
+pub fn operation_ids<'a>(
+    operations: impl Iterator<Item = &'a Operation>,
+    plan: &Plan,
+) -> Vec<OperationId> {
+    let (clients, mut next) = (plan.client_numbers().count(), BTreeMap::new());
+    let id = |operation: &Operation| {
+        let first = OperationId { session: operation.process, sequence: 1 };
+        let next = next.entry(operation.process).or_insert(first);
+        let id = *next;
+        *next = match operation.outcome {
+            Outcome::Info => OperationId { session: id.session + clients, sequence: 1 },
+            Outcome::Ok | Outcome::Fail => OperationId { sequence: id.sequence + 1, ..id },
+        };
+        id
+    };
+    operations.map(id).collect()
 }
 
 /// Gives the nodes of operations their names for people.

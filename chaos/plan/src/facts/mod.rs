@@ -13,6 +13,7 @@ pub mod machine_log;
 pub mod notes;
 pub mod probe;
 mod redaction;
+pub mod steps;
 #[cfg(test)]
 mod tests;
 pub mod work;
@@ -25,6 +26,7 @@ use crate::facts::log_times::LogTimes;
 use crate::facts::machine_log::MachineLog;
 use crate::facts::notes::{Assertion, Note};
 use crate::facts::probe::Samples;
+use crate::facts::steps::StepRecord;
 use crate::facts::work::Work;
 use crate::facts::written::Written;
 use chaos_checker::{Budget, Event};
@@ -54,6 +56,9 @@ pub struct Facts {
     /// No check reads it, and a stored run has it as files.
     #[serde(skip)]
     pub written: Written,
+    /// The simulator records them together with the messages. A stored run has them in a file of their own.
+    #[serde(skip)]
+    pub steps: Vec<StepRecord>,
 }
 
 /// When and where a fact was recorded.

@@ -127,6 +127,9 @@ const OUTCOME_WORDS = ['ok', 'failed, certainly without effect', 'outcome unknow
 // Related items that are listed.
 const MOST_RELATED = 60;
 
+// Whether the result of this operation has shown the violation.
+const isWrong = (row, { operations: ops, moment }) => ops.guilty[row] === 1 && ops.end[row] === moment;
+
 const same = (a, b) => Boolean(a && b && a.kind === b.kind && a.row === b.row);
 
 // Where there was no room for a message's text, its kind.
@@ -183,7 +186,7 @@ const makeItems = (run) => {
     op: {
       from: (row) => ops.call[row],
       to: (row) => ops.end[row],
-      title: (row) => `${ops.guilty[row] ? '✗ ' : ''}client ${ops.process[row]}: ${texts[ops.text[row]]}`,
+      title: (row) => `${isWrong(row, run) ? '✗ ' : ''}client ${ops.process[row]}: ${texts[ops.text[row]]}`,
       lines: (row) => {
         const end = ops.took[row] < 0 ? `called ${seconds(ops.call[row], 6)}, never completed`
           : between(ops.call[row], ops.end[row]);
@@ -212,7 +215,7 @@ const makeItems = (run) => {
     fact: {
       from: (row) => facts[row].time,
       to: (row) => facts[row].time,
-      title: (row) => `fact ${row + 1}: ${facts[row].node ? `${nodeName(run, facts[row].node)} ` : ''}${facts[row].text}`,
+      title: (row) => `✗ ${facts[row].node ? `${nodeName(run, facts[row].node)} ` : ''}${facts[row].text}`,
       lines: (row) => [seconds(facts[row].time, 6)],
     },
     message: {
@@ -238,6 +241,8 @@ const makeItems = (run) => {
   };
   const of = (item) => kinds[item.kind];
   return {
+    has: (kind, row) => Object.hasOwn(kinds, kind) && Number.isInteger(row) && row >= 0
+      && row < ({ op: ops.rows, span: spans.rows, fault: faults.length, fact: facts.length, message: messages?.rows, log: logs.rows })[kind],
     from: (item) => of(item).from(item.row),
     to: (item) => of(item).to(item.row),
     title: (item) => of(item).title(item.row),

@@ -2,6 +2,8 @@
 
 // Milliseconds after panning until panels are drawn in full again.
 const RESTS = 150;
+// The µs before and after a moment that a link leads to.
+const AROUND = 10000;
 
 const explore = (section, run) => {
   const make = (name, properties = {}, parent = null) => {
@@ -32,19 +34,25 @@ const explore = (section, run) => {
     made.setAttribute('aria-label', label);
     made.addEventListener('click', act);
   };
-  button('−', 'zoom out', () => axis.zoom(2));
-  button('+', 'zoom in', () => axis.zoom(0.5));
+  button('−', 'zoom out', () => axis.zoom(2, middle()));
+  button('+', 'zoom in', () => axis.zoom(0.5, middle()));
   button('◀', 'earlier', () => axis.pan(-0.5));
   button('▶', 'later', () => axis.pan(0.5));
   button('whole run', 'see the whole run', () => axis.set(0, axis.end));
   button(run.moment === null ? 'the end' : 'the violation', 'see where the run ends or fails', () => axis.set(...run.window));
+  const goTo = make('input', { size: 6, placeholder: 'seconds', inputMode: 'decimal' }, make('label', { textContent: 'go to ' }, bar));
+  goTo.addEventListener('change', () => {
+    const [time, half] = [parseFloat(goTo.value) * 1e6, (axis.to - axis.from) / 2];
+    if (!Number.isFinite(time)) return;
+    axis.set(time - half, time + half);
+    axis.cursor = time;
+  });
   bar.append(seen, count);
 
   // A panel with its name and its legend.
-  const panel = (label, draw, hit, legend = '', warning = '') => {
+  const panel = (label, draw, hit, legend = '') => {
     if (legend) {
       make('h3', { textContent: label }, box);
-      if (warning) make('p', { className: 'warning', textContent: warning }, box);
       make('p', { className: 'marks', textContent: legend }, box);
     }
     const place = make('div', { className: 'panel', tabIndex: 0 }, box);
@@ -61,16 +69,19 @@ const explore = (section, run) => {
   const overview = panel('The whole run, with the visible part marked', makeOverview(), () => null);
   overview.place.classList.add('overview');
   const panels = makePanels(scene, panel);
-  const details = make('div', { className: 'details', id: 'details' });
-  details.setAttribute('role', 'status');
-  panels[0].place.after(details);
   const tip = make('div', { className: 'tip', hidden: true }, box);
-  const lists = makeLists(scene, box, { select: (item) => select(item, true) });
+  const clear = () => { filters.clear(); select(null, false); };
+  const hasLines = run.logs.rows > 0 || run.messages?.rows > 0;
+  const lists = hasLines ? [makeLogs(scene, box, { select: (item) => select(item, true), clear })] : [];
+  // It sticks to the bottom of the window, so it is visible from every panel.
+  const details = make('div', { className: 'details', id: 'details' }, box);
+  details.setAttribute('role', 'status');
 
   const refilter = () => {
     scene.filter = filters.read();
     scene.timeline = timelineLanes(run, scene.filter);
-    for (const { refilter } of [...panels, ...lists]) if (refilter) refilter();
+    filterRates(scene);
+    for (const { refilter } of lists) refilter();
     count.textContent = counted(scene);
   };
 
@@ -86,6 +97,37 @@ const explore = (section, run) => {
     clearTimeout(rest);
     if (panning) rest = setTimeout(redraw, RESTS);
     else for (const { show } of lists) show();
+    clearTimeout(saving);
+    saving = setTimeout(save, RESTS);
+  };
+
+  let [saving, saved] = [0, ''];
+  const current = () => ({
+    ...filters.values(),
+    from: String(Math.round(axis.from)),
+    to: String(Math.round(axis.to)),
+    item: scene.selected ? `${scene.selected.kind}.${scene.selected.row}` : '',
+  });
+  const save = () => {
+    if (JSON.stringify(current()) === saved) return;
+    saved = JSON.stringify(current());
+    writeView({ ...current(), at: '', of: '' });
+  };
+  const restore = () => {
+    const view = readView();
+    const number = (key) => (/^\d+$/.test(view.get(key)) ? Number(view.get(key)) : null);
+    const [at, from, to] = ['at', 'from', 'to'].map(number);
+    filters.set(view);
+    refilter();
+    if (at !== null) axis.set(at - AROUND, at + AROUND);
+    else if (from !== null && to !== null) axis.set(from, to);
+    else axis.set(...run.window);
+    const [kind, row] = (view.get('item') ?? '').split('.');
+    const named = scene.items.has(kind, Number(row)) ? { kind, row: Number(row) } : null;
+    select(at === null ? named : lists[0]?.find(at, number('of')) ?? null, false);
+    if (at !== null) axis.cursor = at;
+    saved = JSON.stringify(current());
+    if (at !== null || from !== null) section.scrollIntoView();
   };
 
   const select = (item, move) => {
@@ -93,12 +135,14 @@ const explore = (section, run) => {
     scene.related = item ? scene.items.related(item) : [];
     axis.cursor = item ? scene.items.from(item) : null;
     if (item && move) axis.show(scene.items.from(item), scene.items.to(item));
+    // The button that had the focus is replaced.
+    if (details.contains(document.activeElement)) box.querySelector('.lines')?.focus({ preventScroll: true });
     describe(details, scene, select);
     redraw();
   };
 
   // The lanes that the arrow keys walk through, from the top.
-  const lanes = () => [...scene.timeline.lanes, ...panels.flatMap(({ lanes }) => (lanes ? lanes() : []))];
+  const lanes = () => scene.timeline.lanes;
   const laneOf = (item, all) => all.findIndex((lane) => laneHas(lane, item, scene));
   const step = (by) => {
     const all = lanes();
@@ -137,7 +181,7 @@ const explore = (section, run) => {
     Home: () => axis.set(0, axis.to - axis.from),
     End: () => axis.set(axis.end, axis.end),
     v: () => axis.set(...run.window),
-    Escape: () => { filters.clear(); select(null, false); },
+    Escape: clear,
   };
   for (const { place } of [overview, ...panels]) {
     place.addEventListener('keydown', (event) => {
@@ -152,19 +196,19 @@ const explore = (section, run) => {
 
   matchMedia('(prefers-color-scheme: dark)').addEventListener('change', () => { scene.c = colours(); redraw(); });
   new ResizeObserver(redraw).observe(box);
-  refilter();
-  axis.set(...run.window);
-  describe(details, scene, select);
+  // A link to a section of the page keeps the view.
+  addEventListener('hashchange', () => { if (location.hash === '' || location.hash.includes('=')) restore(); });
+  restore();
   draw();
   document.documentElement.dataset.explored = 'yes';
 };
 
 // How much passes the filter, in words.
-const counted = ({ run, filter, rates, messages }) => {
+const counted = ({ run, filter, rates }) => {
   const of = (some, all, name) => `${some.toLocaleString('en')} of ${all.toLocaleString('en')} ${name}`;
   if (!filter.any) return '';
   const parts = [of(rates.length, run.operations.rows, 'operations')];
-  if (messages) parts.push(of(messages.all.length, run.messages.rows, 'messages'));
+  if (run.messages) parts.push(of(run.messages.from.filter((_, row) => filter.message(row)).length, run.messages.rows, 'messages'));
   return parts.join(', ');
 };
 
@@ -173,7 +217,6 @@ const laneHas = (lane, item, { run }) => {
   if (lane.kind !== item.kind) return false;
   if (item.kind === 'op') return run.operations.lane[lane.rows[0]] === run.operations.lane[item.row];
   if (item.kind === 'span') return spanIn(lane, item.row, run);
-  if (item.kind === 'message') return lane.node === run.messages.from[item.row];
   return true;
 };
 
@@ -213,24 +256,13 @@ const describe = (details, { selected, items, related }, select) => {
 
 // The panels, from the top.
 const makePanels = (scene, panel) => {
-  const { messages } = scene.run;
   const panels = [panel('Timeline of clients, nodes and faults', drawTimeline, timelineHit)];
-  if (messages) {
-    const label = 'Space-time diagram: the messages between nodes';
-    const made = panel(label, drawMessages, messageHit, messageLegend(scene.run), messagesLeftOut(messages));
-    panels.push({ ...made, refilter: () => filterMessages(scene), lanes: () => messageLanes(scene) });
-  }
-  const rates = panel('Latency and rate of operations', drawRates, rateHit, RATE_LEGEND);
-  return [...panels, { ...rates, refilter: () => filterRates(scene) }];
+  if (scene.run.has_latencies) panels.push(panel('Latency and rate of operations', drawRates, rateHit, RATE_LEGEND));
+  return panels;
 };
 
-const messageLegend = (run) => '→ arrived · ✕ dropped · dashed: duplicate · dotted: overtaken by a later one '
-  + `· ○ the receiver was down · thick green: ${run.leader}`
-  + (run.spans.kind.includes(1) ? ' · orange: candidate' : '');
 const RATE_LEGEND = 'above, the latency: ▪ ok, × failed, △ outcome unknown; lines: median, 95 % (dashed), '
   + '99 % (dotted) of those that are ok · below, the rate of calls';
-
-const makeLists = (scene, box, { select }) => (scene.run.logs.rows > 0 ? [makeLogs(scene, box, select)] : []);
 
 const makeFilters = (run, bar, changed) => {
   const { operations: ops, messages, texts } = run;
@@ -272,12 +304,19 @@ const makeFilters = (run, bar, changed) => {
     ['messages', messages ? [...messages.kinds.map((kind, at) => [kind, `m${at}`]), ['dropped', 'dropped'],
       ['duplicated', 'again'], ['overtaken', 'overtaken']] : []],
   ]);
-  const clear = () => {
-    const set = [key, client, node, kind].some((field) => field.value !== '');
-    for (const field of [key, client, node, kind]) field.value = '';
-    if (set) changed();
+  const fields = { key, client, node, kind };
+  const values = () => Object.fromEntries(Object.entries(fields).map(([name, field]) => [name, field.value]));
+  const set = (view) => {
+    for (const [name, field] of Object.entries(fields)) {
+      field.value = view.get(name) ?? '';
+      if (field.selectedIndex === -1) field.value = '';
+    }
   };
-  return { clear, read: () => readFilter(run, { key, client, node, kind }) };
+  const clear = () => {
+    set(new Map());
+    changed();
+  };
+  return { clear, values, set, read: () => readFilter(run, fields) };
 };
 
 const readFilter = (run, fields) => {
@@ -467,7 +506,7 @@ const brush = ({ place, canvas }, { axis }) => {
 };
 
 const section = document.getElementById('explore');
-decoded(document.getElementById('run-data').textContent).then((data) => {
+Promise.all([decoded(document.getElementById('run-data').textContent), unfolded]).then(([data]) => {
   for (const hidden of section.querySelectorAll('[hidden]')) hidden.hidden = false;
   explore(section, readRun(data));
 });

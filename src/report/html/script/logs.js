@@ -1,22 +1,45 @@
-// What the nodes reported in the visible time, a column for each node. Only visible lines have elements.
+// What the nodes reported and sent in the visible time, indented by node. Only visible lines have elements.
 
 const LINE = 20;
 const TOPIC_COLOURS = 8;
 
-const makeLogs = (scene, box, select) => {
+// What is missing of the messages and the log lines, in words.
+const leftOut = ({ messages, logs }) => {
+  const parts = [];
+  const add = (count, text) => { if (count > 0) parts.push(`${count.toLocaleString('en')} ${text}`); };
+  add(messages?.text.filter((place) => place === 0).length, 'messages are shown without their text');
+  add(messages?.left_out, 'more messages are not on this page');
+  add(logs.left_out, 'more lines are not on this page');
+  return parts.length > 0 ? `Far from the violation, ${parts.join(', and ')}. See the files of the run.` : '';
+};
+
+const makeLogs = (scene, box, { select, clear }) => {
   const { run, axis } = scene;
-  const { logs } = run;
+  const { logs, messages } = run;
   const make = (name, className, parent) => {
     const made = document.createElement(name);
     made.className = className;
     parent.append(made);
     return made;
   };
-  const title = make('h3', '', box);
-  title.textContent = 'What the nodes reported in this time';
+  make('h3', '', box).textContent = `What the nodes reported${messages ? ' and sent' : ''} in this time`;
+  if (leftOut(run)) make('p', 'warning', box).textContent = leftOut(run);
+
+  // A line is a row of the logs, or after those a row of the messages.
+  const isMessage = (line) => line >= logs.rows;
+  const itemOf = (line) => (isMessage(line) ? { kind: 'message', row: line - logs.rows } : { kind: 'log', row: line });
+  const lineOf = (item) => ({ log: item.row, message: item.row + logs.rows })[item.kind];
+  const nodeOf = (line) => (isMessage(line) ? messages.from[line - logs.rows] : logs.node[line]);
+  const topicOf = (line) => (isMessage(line) ? logs.topics.length : logs.topic[line]);
+  const times = new Float64Array(logs.rows + (messages?.rows ?? 0));
+  times.set(logs.time);
+  if (messages) times.set(messages.sent, logs.rows);
+  const all = Uint32Array.from(times.keys()).sort((a, b) => times[a] - times[b] || a - b);
+  const facts = new Set(run.facts.map(({ time, node }) => `${time} ${node}`));
+
   const hidden = new Set();
   const topics = make('div', 'topics', box);
-  logs.topics.forEach((topic, at) => {
+  [...logs.topics, ...(messages ? ['messages'] : [])].forEach((topic, at) => {
     const button = make('button', `topic t${at % TOPIC_COLOURS}`, topics);
     button.type = 'button';
     button.textContent = topic;
@@ -35,37 +58,44 @@ const makeLogs = (scene, box, select) => {
   view.setAttribute('aria-label', 'What the nodes reported, a column for each node. Arrow keys move between lines.');
   const head = make('div', 'line head', view);
   const body = make('div', 'body', view);
-  let [columns, rows, first, last] = [[], [], 0, 0];
+  let [rows, first, last] = [[], 0, 0];
   let followed = null;
+  view.style.setProperty('--columns', run.nodes);
+  make('span', 'at', head).textContent = 'time';
+  for (let node = 1; node <= run.nodes; node++) make('span', '', head).textContent = nodeName(run, node);
 
   const refilter = () => {
-    columns = Array.from({ length: run.nodes }, (_, at) => at + 1).filter(scene.filter.node);
-    rows = [];
-    for (let row = 0; row < logs.rows; row++) {
-      if (!hidden.has(logs.topic[row]) && scene.filter.node(logs.node[row])) rows.push(row);
-    }
-    view.style.setProperty('--columns', columns.length);
-    head.replaceChildren();
-    make('span', 'at', head).textContent = 'time';
-    for (const node of columns) make('span', '', head).textContent = nodeName(run, node);
+    const { filter } = scene;
+    const passes = (line) => (isMessage(line) ? filter.message(line - logs.rows) : filter.node(nodeOf(line)));
+    rows = all.filter((line) => !hidden.has(topicOf(line)) && passes(line));
     last = -1;
   };
 
-  const line = (row, at) => {
+  const describe = (line, cell) => {
+    const { row } = itemOf(line);
+    if (isMessage(line)) {
+      const isLost = Number.isNaN(messages.at[row]) || messages.unheard.has(row);
+      make('b', '', cell).textContent = `${isLost ? '✕' : '→'} ${nodeName(run, messages.to[row])} `;
+      return messageText(row, run);
+    }
+    const [topic, text] = [logs.topics[logs.topic[row]], run.texts[logs.text[row]]];
+    if (topic !== 'output' && !text.startsWith(topic)) make('b', '', cell).textContent = `${topic} `;
+    return text;
+  };
+
+  const element = (line, at) => {
     const made = document.createElement('div');
     made.className = 'line';
     made.style.top = `${at * LINE}px`;
-    const item = { kind: 'log', row };
-    made.classList.toggle('chosen', same(scene.selected, item));
-    make('span', 'at', made).textContent = (logs.time[row] / 1e6).toFixed(6);
-    const cell = make('span', `said t${logs.topic[row] % TOPIC_COLOURS}`, made);
-    cell.style.gridColumn = columns.indexOf(logs.node[row]) + 2;
-    const [topic, text] = [logs.topics[logs.topic[row]], run.texts[logs.text[row]]];
-    if (topic !== 'output' && !text.startsWith(topic)) make('b', '', cell).textContent = `${topic} `;
-    cell.append(text);
-    cell.title = text;
-    made.addEventListener('pointerenter', () => { axis.cursor = logs.time[row]; scene.redraw(); });
-    made.addEventListener('click', () => select(item));
+    made.classList.toggle('chosen', same(scene.selected, itemOf(line)));
+    made.classList.toggle('guilty', facts.has(`${times[line]} ${nodeOf(line)}`));
+    make('span', 'at', made).textContent = (times[line] / 1e6).toFixed(6);
+    const cell = make('span', `said t${topicOf(line) % TOPIC_COLOURS}`, made);
+    cell.style.gridColumn = `${nodeOf(line) + 1} / -1`;
+    cell.title = describe(line, cell);
+    cell.append(cell.title);
+    made.addEventListener('pointerenter', () => { axis.cursor = times[line]; scene.redraw(); });
+    made.addEventListener('click', () => select(itemOf(line)));
     return made;
   };
 
@@ -73,26 +103,23 @@ const makeLogs = (scene, box, select) => {
     const from = Math.max(0, Math.floor(view.scrollTop / LINE) - 4);
     const to = Math.min(last - first, from + Math.ceil(view.clientHeight / LINE) + 8);
     const made = [];
-    for (let at = from; at < to; at++) made.push(line(rows[first + at], at));
+    for (let at = from; at < to; at++) made.push(element(rows[first + at], at));
     body.replaceChildren(...made);
   };
 
   const show = () => {
-    const from = firstAt(rows, logs.time, axis.from);
-    const to = firstAt(rows, logs.time, axis.to, true);
+    const from = firstAt(rows, times, axis.from);
+    const to = firstAt(rows, times, axis.to, true);
     const moved = from !== first || to !== last;
     [first, last] = [from, to];
     const { selected } = scene;
     if (moved) {
       body.style.height = `${(last - first) * LINE}px`;
-      const all = `${(last - first).toLocaleString('en')} of ${rows.length.toLocaleString('en')} lines`;
-      const left = logs.left_out > 0
-        ? `; ${logs.left_out.toLocaleString('en')} more, far from the violation, are in the files of the run` : '';
-      count.textContent = all + left;
+      count.textContent = `${(last - first).toLocaleString('en')} of ${rows.length.toLocaleString('en')} lines`;
     }
     if (moved || !same(selected, followed)) {
-      const focus = selected ? scene.items.from(selected) : run.moment;
-      const place = focus === null ? 0 : firstAt(rows, logs.time, focus) - first;
+      const focus = selected ? scene.items.from(selected) : run.facts[0]?.time ?? run.moment;
+      const place = focus === null || focus > axis.to ? 0 : firstAt(rows, times, focus) - first;
       if (selected || moved) view.scrollTop = Math.max(0, Math.min(place, last - first) * LINE - 100);
       followed = selected;
       fill();
@@ -100,11 +127,20 @@ const makeLogs = (scene, box, select) => {
   };
 
   const step = (by) => {
-    const at = scene.selected && scene.selected.kind === 'log'
-      ? rows.indexOf(scene.selected.row) + by
-      : firstAt(rows, logs.time, scene.selected ? scene.items.from(scene.selected) : axis.from);
-    if (at >= 0 && at < rows.length) select({ kind: 'log', row: rows[at] });
+    const { selected } = scene;
+    const place = selected ? rows.indexOf(lineOf(selected)) : -1;
+    const at = place >= 0 ? place + by : firstAt(rows, times, selected ? scene.items.from(selected) : axis.from);
+    if (at >= 0 && at < rows.length) select(itemOf(rows[at]));
   };
+
+  // The first line of a node in the millisecond from this time on.
+  const find = (time, node) => {
+    for (let at = firstAt(rows, times, time); times[rows[at]] <= time + 1000; at++) {
+      if (nodeOf(rows[at]) === node) return itemOf(rows[at]);
+    }
+    return null;
+  };
+
   view.addEventListener('scroll', fill);
   view.addEventListener('pointerleave', () => {
     axis.cursor = scene.selected ? scene.items.from(scene.selected) : null;
@@ -113,9 +149,9 @@ const makeLogs = (scene, box, select) => {
   view.addEventListener('keydown', (event) => {
     const by = { ArrowUp: -1, ArrowDown: 1 }[event.key];
     if (by) step(by);
-    else if (event.key === 'Escape') select(null);
+    else if (event.key === 'Escape') clear();
     else return;
     event.preventDefault();
   });
-  return { refilter, show };
+  return { refilter, show, find };
 };

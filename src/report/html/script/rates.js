@@ -62,6 +62,15 @@ const latencyY = (took, scene) => {
   return LATENCY - 8 - (Math.log(Math.max(scene.fastest, took)) - low) / (high - low) * (LATENCY - 20);
 };
 
+const cross = (g, x, y) => {
+  g.beginPath();
+  g.moveTo(x - 3.5, y - 3.5);
+  g.lineTo(x + 3.5, y + 3.5);
+  g.moveTo(x + 3.5, y - 3.5);
+  g.lineTo(x - 3.5, y + 3.5);
+  g.stroke();
+};
+
 // A dot for ok, a cross for failed, a triangle for unknown, a square for the violation.
 const mark = (g, x, y, outcome, c) => {
   g.fillStyle = g.strokeStyle = c[OUTCOME_COLOURS[outcome]];

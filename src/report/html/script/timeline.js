@@ -128,7 +128,8 @@ const drawBars = (g, rows, outcome, lane, scene) => {
       const width = Math.max(outcome === 3 ? 6 : 1, Math.min(right, axis.x(to)) - x);
       if (dense) runs.add(x, x + width);
       else if (x + width > last) {
-        drawBar(g, { x, top, width, height, outcome, text: width > 30 ? run.texts[ops.text[row]] : '' }, c);
+        const text = width > 30 ? run.texts[ops.text[row]] : '';
+        drawBar(g, { x, top, width, height, outcome, text, isWrong: isWrong(row, run) }, c);
         last = x + width;
       }
     }
@@ -139,14 +140,14 @@ const drawBars = (g, rows, outcome, lane, scene) => {
   runs.end();
 };
 
-const drawBar = (g, { x, top, width, height, outcome, text }, c) => {
+const drawBar = (g, { x, top, width, height, outcome, text, isWrong }, c) => {
   const colour = c[OUTCOME_COLOURS[outcome]];
   if (outcome < 2 || width < 4) {
     g.fillStyle = colour;
     g.fillRect(x, outcome === 1 ? top + 1 : top, width > 3 ? width - 0.6 : width, outcome === 1 ? height - 2 : height);
     if (outcome === 1 && width > 8) hatch(g, x, top + 1, width, height - 2, c.card);
   } else {
-    if (outcome === 3 && width < 20) {
+    if (isWrong && width < 20) {
       g.fillStyle = colour;
       g.font = `700 12px ${FONT}`;
       g.fillText('✗', x + width + 2, top + height / 2);
@@ -163,7 +164,7 @@ const drawBar = (g, { x, top, width, height, outcome, text }, c) => {
   if (!text) return;
   g.font = `${outcome === 3 ? '600 ' : ''}11px ${FONT}`;
   g.fillStyle = outcome < 2 ? c.ground : c.text;
-  g.fillText(fitted(g, outcome === 3 ? `✗ ${text}` : text, width - 8), x + 4, top + height / 2 + 0.5);
+  g.fillText(fitted(g, isWrong ? `✗ ${text}` : text, width - 8), x + 4, top + height / 2 + 0.5);
 };
 
 // The name of a fault stands on its strip or, if that is too short, in the free space behind it.
@@ -362,7 +363,7 @@ const drawFacts = (g, lane, scene) => {
     g.fillStyle = c.ground;
     g.font = `700 11px ${FONT}`;
     g.textAlign = 'center';
-    g.fillText(String(row + 1), x, y + 0.5);
+    g.fillText('✗', x, y + 0.5);
     g.textAlign = 'left';
   }
 };

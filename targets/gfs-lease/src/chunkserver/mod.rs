@@ -112,6 +112,16 @@ impl Chunkserver {
         }
     }
 
+    pub(crate) fn variables(&self, now: Nanos) -> Vec<(String, String)> {
+        let mut all = Vec::new();
+        for (chunk, Kept { replica, primary, .. }) in &self.chunks {
+            all.push((format!("{chunk} version"), replica.version.to_string()));
+            all.push((format!("{chunk} data"), replica.content(self.settings.block_size)));
+            all.extend(primary.iter().flat_map(|primary| primary.variables(*chunk, now)));
+        }
+        all
+    }
+
     /// Sends a heartbeat with the replicas to the master.
     pub(crate) fn beat(&mut self, out: &mut Out<'_, '_>) {
         let report = |(chunk, kept): (&Chunk, &Kept)| Report {

@@ -8,7 +8,9 @@
 
 use super::Chunkserver;
 use crate::mark::Mark;
-use crate::message::{Change, Chunk, Grant, Job, Message, Order, Outcome, Serial, Stamp, Version};
+use crate::message::{
+    Change, Chunk, Grant, Job, Message, Order, Outcome, Row, Serial, Stamp, Version,
+};
 use crate::mutant::Mutant;
 use crate::node::Out;
 use chaos_node::{LeaseFact, Nanos, NodeId, Observation};
@@ -30,6 +32,18 @@ struct Open {
     order: Order,
     waits_for: BTreeSet<NodeId>,
     since: Nanos,
+}
+
+impl Primary {
+    pub(super) fn variables(&self, chunk: Chunk, now: Nanos) -> Vec<(String, String)> {
+        let lease = if now < self.until { "valid" } else { "expired" };
+        let mut all = vec![(format!("{chunk} lease"), lease.to_owned())];
+        for (Serial(serial), open) in &self.open {
+            let nodes = Vec::from_iter(open.waits_for.iter().copied());
+            all.push((format!("{chunk} #{serial} awaits"), Row(&nodes).to_string()));
+        }
+        all
+    }
 }
 
 impl Chunkserver {

@@ -4,8 +4,9 @@
 //! Each mutation writes the whole replica to a new file, which then replaces the old one
 //! atomically.
 
+use crate::api::runs;
 use crate::message::{Chunk, Serial, Version};
-use crate::record::crc32;
+use crate::record::{crc32, scan};
 use chaos_node::{Context, decode, encode};
 use serde::{Deserialize, Serialize};
 
@@ -58,6 +59,16 @@ impl Replica {
     /// The bytes, unverified.
     pub(super) fn unverified(&self) -> &[u8] {
         &self.bytes
+    }
+
+    /// Its records, or else the parts that were written, for a story.
+    pub(super) fn content(&self, block: usize) -> String {
+        let quoted = |(_, text): (usize, &[u8])| format!("\"{}\"", String::from_utf8_lossy(text));
+        let mut content = Vec::from_iter(scan(&self.bytes).into_iter().map(quoted)).join(" ");
+        if content.is_empty() {
+            content = runs(&String::from_utf8_lossy(&self.bytes).replace('\0', "."));
+        }
+        if self.verified(block).is_none() { format!("wrong checksum: {content}") } else { content }
     }
 
     fn seal(&mut self, block: usize) {

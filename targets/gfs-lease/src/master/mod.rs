@@ -6,6 +6,7 @@ mod namespace;
 mod oplog;
 mod shadow;
 mod snapshot;
+mod variables;
 
 use crate::mark::Mark;
 use crate::message::{Answer, Ask, Chunk, Lead, Message, Place, Spot, Version};

@@ -91,6 +91,11 @@ impl Namespace {
         (*last >= sequence).then(|| (*last == sequence).then_some(answer))
     }
 
+    pub(super) fn session_variables(&self) -> impl Iterator<Item = (String, String)> {
+        let sessions = self.sessions.iter();
+        sessions.map(|(session, (last, _))| (format!("session[{session}]"), format!("#{last}")))
+    }
+
     /// Only for a mutant.
     pub(crate) fn forget_sessions(&mut self) {
         self.sessions.clear();

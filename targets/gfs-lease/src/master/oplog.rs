@@ -68,6 +68,15 @@ impl OpLog {
         self.durable = self.last;
     }
 
+    pub(super) fn variables(&self) -> Vec<(String, String)> {
+        let mut all = vec![("log records".to_owned(), self.last.to_string())];
+        if self.durable < self.last {
+            all.push(("records only in memory".to_owned(), (self.last - self.durable).to_string()));
+        }
+        all.extend(self.namespace.file_variables().chain(self.namespace.session_variables()));
+        all
+    }
+
     fn apply(&mut self, record: &Record) {
         self.namespace.apply(record);
         self.last += 1;

@@ -61,6 +61,11 @@ impl Shadow {
         }
     }
 
+    pub(crate) fn variables(&self) -> Vec<(String, String)> {
+        let position = ("shadow's log records".to_owned(), self.position.to_string());
+        [position].into_iter().chain(self.state.log.namespace.file_variables()).collect()
+    }
+
     fn has(&self, mutant: Mutant) -> bool {
         self.state.settings.has(mutant)
     }

@@ -21,7 +21,7 @@ pub(super) struct Revoking {
     to: String,
     session: u64,
     sequence: u64,
-    leased: BTreeSet<Chunk>,
+    pub(super) leased: BTreeSet<Chunk>,
 }
 
 impl Master {

@@ -25,7 +25,7 @@ impl fmt::Display for Job {
 }
 
 /// A list of nodes: `n2 n3`.
-struct Row<'a>(&'a [NodeId]);
+pub(crate) struct Row<'a>(pub(crate) &'a [NodeId]);
 
 impl fmt::Display for Row<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -55,10 +55,12 @@ impl fmt::Display for Ask {
 impl fmt::Display for Answer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Answer::Created(file) => write!(f, "created {file:?}"),
+            Answer::Created(Some(file)) => write!(f, "created file {file}"),
+            Answer::Created(None) => write!(f, "it exists"),
             Answer::Deleted(was) => write!(f, "deleted {was}"),
             Answer::Renamed(was) => write!(f, "renamed {was}"),
-            Answer::File(file) => write!(f, "file {file:?}"),
+            Answer::File(Some(file)) => write!(f, "file {file}"),
+            Answer::File(None) => write!(f, "no such file"),
             Answer::Places { file, places, .. } => {
                 write!(f, "file {file}:")?;
                 places.iter().try_for_each(|place| {

@@ -124,6 +124,7 @@ impl Run<'_> {
             let text = "died with writes that it never synced".to_owned();
             self.note(node, Observation::Note { topic: "disk".to_owned(), text });
         }
+        self.record_death(node);
         self.end_implications(node);
         self.machine(node).kill(now);
         let crashed = self.machine(node).crashed.is_some();

@@ -9,6 +9,7 @@ use chaos_node::{
     Action, ConfigError, Context, Nanos, Node, NodeConfig, NodeId, Request, Rng, Target, Ticket,
     TimedRng, Timer,
 };
+use chaos_plan::facts::steps::TIMERS;
 use chaos_plan::faults::disk::DiskTrouble;
 use chaos_property::{Crash, NodeRecord};
 use std::cell::{Cell, RefCell};
@@ -343,9 +344,31 @@ impl Machine {
         waited
     }
 
+    /// Those of the node, and its armed timers.
+    pub(super) fn variables(
+        &self,
+        now: Nanos,
+        target: &dyn Target,
+    ) -> Option<Vec<(String, String)>> {
+        let mut all = self.node.as_ref()?.variables(self.clock.at(now));
+        let timers = Vec::from_iter(self.timers.keys().map(|timer| timer_name(*timer, target)));
+        all.push((
+            TIMERS.to_owned(),
+            if timers.is_empty() { "none".to_owned() } else { timers.join(" ") },
+        ));
+        Some(all)
+    }
+
     pub(super) fn record(self) -> NodeRecord {
         NodeRecord { starts: self.starts, crashed: self.crashed, stderr: String::new() }
     }
+}
+
+pub(super) fn timer_name(Timer(number): Timer, target: &dyn Target) -> String {
+    target
+        .timers()
+        .get(number as usize)
+        .map_or_else(|| format!("#{number}"), |name| (*name).to_owned())
 }
 
 fn words(panic: &(dyn std::any::Any + Send)) -> String {

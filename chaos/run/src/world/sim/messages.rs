@@ -14,8 +14,9 @@ const LONGEST_TEXT: usize = 200;
 
 pub(super) struct MessageRecorder {
     messages: Messages,
-    /// Messages under way, by receiver, sender and time of arrival.
-    due: BTreeMap<(NodeId, NodeId, Nanos), usize>,
+    /// The position and the bytes of each message under way, by receiver, sender and time of arrival. A busy node
+    /// receives it later.
+    due: BTreeMap<(NodeId, NodeId, Nanos, usize), Vec<u8>>,
 }
 
 impl MessageRecorder {
@@ -41,7 +42,7 @@ impl MessageRecorder {
             Fate::Drop(Cause::Fault(fault)) => (Vec::new(), Some(Drop::Fault(fault))),
         };
         for at in &arrived {
-            self.due.insert((to, from, *at), self.messages.sent.len());
+            self.due.insert((to, from, *at, self.messages.sent.len()), message.to_vec());
         }
         let (size, text) = (message.len() as u64, target.describe(message).map(cut));
         let (overtaken, unheard) = (false, false);
@@ -62,10 +63,26 @@ impl MessageRecorder {
         self.messages.sent.push(record);
     }
 
-    /// `heard` is false if the receiver was dead.
-    pub(super) fn arrived(&mut self, now: Nanos, (from, to): (NodeId, NodeId), heard: bool) {
-        if let Some(place) = self.due.remove(&(to, from, now)) {
-            self.messages.sent[place].unheard = !heard;
+    /// Returns the position of the message. `heard` is false if the receiver was dead.
+    pub(super) fn arrived(
+        &mut self,
+        now: Nanos,
+        (from, to): (NodeId, NodeId),
+        message: &[u8],
+        heard: bool,
+    ) -> Option<usize> {
+        let mut due = self.due.range((to, from, Nanos::ZERO, 0)..=(to, from, now, usize::MAX));
+        let key @ (.., position) = *due.find(|(_, bytes)| *bytes == message)?.0;
+        self.due.remove(&key);
+        self.messages.sent[position].unheard = !heard;
+        Some(position)
+    }
+
+    /// The messages that waited for a busy node are lost with it.
+    pub(super) fn died(&mut self, now: Nanos, node: NodeId) {
+        let held = self.due.extract_if(.., |(to, _, at, _), _| *to == node && *at < now);
+        for ((.., position), _) in held {
+            self.messages.sent[position].unheard = true;
         }
     }
 
@@ -119,8 +136,8 @@ mod tests {
         for (time, fate) in (1..).zip(fates) {
             recorder.sent(Nanos(time), LINK, b"garbage", fate, &chaos_raft::Raft);
         }
-        recorder.arrived(Nanos(20), LINK, false);
-        recorder.arrived(Nanos(30), LINK, true);
+        assert_eq!(recorder.arrived(Nanos(20), LINK, b"garbage", false), Some(1));
+        assert_eq!(recorder.arrived(Nanos(30), LINK, b"garbage", true), Some(0));
         let sent = recorder.into_messages().sent;
         assert_eq!(sent[0].arrived, [Nanos(30), Nanos(31)]);
         let dropped: Vec<_> = sent.iter().map(|message| message.dropped).collect();
@@ -151,6 +168,8 @@ faults:\n  - kill: { victims: [one], every: 200ms, lasts: 100ms }
             let plan = draw::plan(&workload, seed);
             let mut recorded = execute_recorded(&plan, &targets);
             let sent = recorded.messages.take().unwrap().sent;
+            let steps = std::mem::take(&mut recorded.facts.steps);
+            assert_eq!(steps.iter().map(|step| step.sent.len()).sum::<usize>(), sent.len());
             let plain = execute(&plan, &targets);
             assert_eq!(format!("{plain:?}"), format!("{recorded:?}"));
             let dropped = sent.iter().filter(|message| message.dropped.is_some()).count() as u64;

@@ -27,6 +27,7 @@ mod queue;
 mod run;
 #[allow(clippy::disallowed_methods, reason = "it limits the real time of a run")]
 mod simulator;
+mod steps;
 
 #[cfg(test)]
 mod tests;
@@ -46,7 +47,7 @@ pub fn execute(plan: &Plan, targets: &Targets) -> Recorded {
     execute_unless(plan, targets, &|| false).expect("it is never stopped")
 }
 
-/// Like [`execute`], and records every message between nodes as well.
+/// Like [`execute`], and records every step of a node and every message between nodes as well.
 ///
 /// # Panics
 /// If the plan does not pass [`Plan::check`].

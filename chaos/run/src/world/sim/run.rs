@@ -7,11 +7,13 @@
 
 use super::clients::Wire;
 use super::implied::Stamp;
-use super::machine::{Call, Machine, Rest};
+use super::machine::{Call, Machine, Rest, timer_name};
 use super::messages::MessageRecorder;
 use super::queue::{CLIENT_WIRE, Event, Queue};
+use super::steps::StepRecorder;
 use crate::driver::{self, Booted, Driver};
 use chaos_client::{Attempt, Session};
+use chaos_plan::facts::steps::Trigger;
 use chaos_plan::facts::{Facts, Payload, Recorded};
 
 use crate::world::troubles::{Harm, with_effects};
@@ -60,6 +62,7 @@ pub(super) struct Run<'a> {
     pub(super) is_scripted: bool,
     pub(super) traffic: Sent,
     messages: Option<MessageRecorder>,
+    steps: Option<Box<StepRecorder>>,
     trace: Vec<Traced>,
     facts: Facts,
     pub(super) hash: FxHasher,
@@ -91,6 +94,7 @@ impl<'a> Run<'a> {
             is_scripted: false,
             traffic: Sent::default(),
             messages: records_messages.then(MessageRecorder::new),
+            steps: records_messages.then(Box::default),
             trace: Vec::new(),
             facts: Facts::default(),
             hash: FxHasher::default(),
@@ -193,7 +197,8 @@ impl<'a> Run<'a> {
             trouble: self.trouble,
             ..driven
         };
-        Recorded { execution, facts: self.facts }
+        let steps = self.steps.map(|steps| steps.into_steps()).unwrap_or_default();
+        Recorded { execution, facts: Facts { steps, ..self.facts } }
     }
 
     pub(super) fn machine(&mut self, node: NodeId) -> &mut Machine {
@@ -260,7 +265,10 @@ impl<'a> Run<'a> {
         if let Some(messages) = &mut self.messages {
             cold_path();
             let heard = self.machines[usize::from(to.0) - 1].is_up();
-            messages.arrived(self.now, (from, to), heard);
+            let position = messages.arrived(self.now, (from, to), &message, heard);
+            if let (Some(steps), true) = (&mut self.steps, heard) {
+                steps.begin(self.now, to, position.map(Trigger::Message));
+            }
         }
         self.step(to, Call::Receive(from, &message));
     }
@@ -340,7 +348,45 @@ impl<'a> Run<'a> {
     pub(super) fn note(&mut self, node: NodeId, observation: Observation) {
         let time = self.now;
         let clock = self.machine(node).clock.at(time);
+        if let (Some(steps), false) = (&mut self.steps, observation.is_passive()) {
+            steps.noted();
+        }
         self.trace.push(Traced { time, node, clock, observation });
+    }
+
+    /// Begins the record of a step. That of a message began at its arrival.
+    #[cold]
+    fn record_call(&mut self, node: NodeId, call: &Call<'_>) {
+        let Some(steps) = &mut self.steps else { return };
+        let trigger = match call {
+            Call::Start => Trigger::Start,
+            Call::Timeout(timer) => Trigger::Timer(timer_name(*timer, self.target)),
+            Call::Request(ticket, request) => {
+                steps.requested(*ticket, request.id());
+                Trigger::Request(request.id())
+            }
+            Call::Receive(..) => return,
+        };
+        steps.begin(self.now, node, Some(trigger));
+    }
+
+    /// A node that has panicked may be in any state.
+    #[cold]
+    fn record_variables(&mut self, node: NodeId) {
+        let machine = &self.machines[usize::from(node.0) - 1];
+        if let (Some(steps), None) = (&mut self.steps, &machine.crashed)
+            && let Some(variables) = machine.variables(self.now, self.target)
+        {
+            steps.set_variables(variables);
+        }
+    }
+
+    pub(super) fn record_death(&mut self, node: NodeId) {
+        let is_up = self.machine(node).is_up();
+        if let (Some(steps), Some(messages), true) = (&mut self.steps, &mut self.messages, is_up) {
+            steps.died(self.now, node);
+            messages.died(self.now, node);
+        }
     }
 }
 
@@ -350,6 +396,9 @@ impl Run<'_> {
         let mut actions = self.actions.take().unwrap_or_default();
         let now = self.now;
         assert!(actions.is_empty(), "all actions of the last step were carried out or put off");
+        if self.steps.is_some() {
+            self.record_call(node, &call);
+        }
         let dies = self.machine(node).step(now, call, &mut actions);
         match self.machine(node).troubles.step() {
             Some((fault, time)) if !actions.is_empty() => {
@@ -376,6 +425,12 @@ impl Run<'_> {
         if let Some(Rest { syncs, mut actions, dies }) = machine.rest.take() {
             if syncs {
                 machine.sync();
+            }
+            if let Some(steps) = &mut self.steps {
+                steps.begin(self.now, node, Some(Trigger::Continued));
+                if syncs {
+                    steps.carry_out(&Action::Sync);
+                }
             }
             self.carry_out_all(node, &mut actions, dies);
         }
@@ -411,7 +466,14 @@ impl Run<'_> {
             if may_fail && self.is_stopped_by_disk(node, actions, place, dies) {
                 return actions.clear();
             }
+            if let Some(steps) = &mut self.steps {
+                cold_path();
+                steps.carry_out(&actions[place]);
+            }
             self.carry_out(node, &mut actions[place]);
+        }
+        if self.steps.is_some() {
+            self.record_variables(node);
         }
         // They own nothing any more, and finding that out for each would take longer than most of them did.
         std::mem::forget(actions.drain(..));

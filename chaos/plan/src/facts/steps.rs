@@ -1,0 +1,61 @@
+//! The steps of simulated nodes: what triggered each, and what it did. No check reads them; they are for stories.
+
+use chaos_node::{Nanos, NodeId, OperationId, Reply};
+use serde::{Deserialize, Serialize};
+use std::ops::Range;
+
+/// One call of a node, with the actions that took effect.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StepRecord {
+    pub time: Nanos,
+    pub node: NodeId,
+    pub trigger: Trigger,
+    /// Its observations, as positions among those of the trace that are not passive.
+    #[serde(default, skip_serializing_if = "is_empty")]
+    pub observed: Range<usize>,
+    /// Its messages, as positions among the recorded ones.
+    #[serde(default, skip_serializing_if = "is_empty")]
+    pub sent: Range<usize>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub replies: Vec<(OperationId, Reply)>,
+    /// Its writes and fsyncs, and when it sent something between them. Empty if it did not use the disk.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub io: Vec<Io>,
+    /// The [variables](chaos_node::Node::variables) that it changed, and [`TIMERS`]. None removes one.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub changed: Vec<(String, Option<String>)>,
+}
+
+/// The variable with the names of a node's armed timers.
+pub const TIMERS: &str = "timers";
+
+fn is_empty(range: &Range<usize>) -> bool {
+    range.is_empty()
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Trigger {
+    Start,
+    /// The position of the message among the recorded ones.
+    Message(usize),
+    /// The name of the timer.
+    Timer(String),
+    /// One attempt of a client.
+    Request(OperationId),
+    /// The rest of the node's previous step, which had to wait for a slow CPU or disk.
+    Continued,
+    /// The node died, with writes to these files that it had not fsynced.
+    Death(Vec<String>),
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Io {
+    /// Of this file. A new file that replaces an old one has the old one's name.
+    Write(String),
+    Truncate(String),
+    Fsync,
+    /// Messages or responses.
+    Send,
+}

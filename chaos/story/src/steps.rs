@@ -1,0 +1,390 @@
+//! Lists the steps of a run: from the simulator's record, or by inference from times.
+
+use crate::Source;
+use crate::graph::{
+    Call, Content, Delivery, Focus, Graph, Kind, MILLISECOND, Message, NodeHistory, Step,
+};
+use crate::payload::{UsedFields, message_kind};
+use crate::words::clipped;
+use chaos_check::check::Violation;
+use chaos_check::story::{self, Run};
+use chaos_client::Completion;
+use chaos_node::{Nanos, NodeId, Observation, OperationId, Reply};
+use chaos_plan::facts::capture::is_handshake;
+use chaos_plan::facts::log_times;
+use chaos_plan::facts::notes::{BASELINE, LOGGED, Note};
+use chaos_plan::facts::steps::Trigger;
+use chaos_property::{OutageKind, Timeline};
+use chaos_text::text::bare;
+use rustc_hash::{FxHashMap, FxHashSet};
+use std::collections::BTreeSet;
+use std::rc::Rc;
+
+/// The log lines of one step. Further ones begin another.
+const MAX_LINES: usize = 3;
+
+pub(crate) fn graph<'a>(run: Run<'a>, violation: &'a Violation) -> Graph<'a> {
+    let execution = run.execution;
+    let timeline = Timeline::of(execution);
+    let source = match (execution.facts.steps.is_empty(), execution.trace_hash) {
+        (false, _) => Source::Recorded,
+        (true, Some(_)) => Source::Simulated,
+        (true, None) => Source::Observed,
+    };
+    let has_leases =
+        execution.trace.iter().any(|traced| matches!(traced.observation, Observation::Lease(_)));
+    let calls = calls(run, violation, &timeline);
+    let mut graph = Graph {
+        run,
+        violation,
+        end: violation.time.unwrap_or(execution.phases.end),
+        source,
+        aliases: run.names(),
+        vocabulary: run.vocabulary(),
+        resource: has_leases.then(|| run.vocabulary().apply("resource")),
+        faults: run.faults(),
+        outages: timeline.outages,
+        steps: Vec::new(),
+        messages: Vec::new(),
+        keys: calls.iter().filter_map(|call| call.key.clone()).collect(),
+        calls,
+        nodes: story::nodes(execution, run.plan.nodes).map(|_| NodeHistory::default()).collect(),
+        focus: Focus::default(),
+    };
+    graph.messages = messages(&graph);
+    graph.steps = if source == Source::Recorded { recorded(&graph) } else { inferred(&graph) };
+    add_faults(&mut graph);
+    add_clients(&mut graph);
+    add_verdict(&mut graph);
+    index(&mut graph);
+    graph
+}
+
+fn calls(run: Run<'_>, violation: &Violation, timeline: &Timeline<'_>) -> Vec<Call> {
+    let operations = story::operations(timeline);
+    let blamed = BTreeSet::from_iter(run.blamed(violation, &operations));
+    let ids = story::operation_ids(operations.iter(), run.plan);
+    let call = |(operation, id): (story::Operation, OperationId)| Call {
+        key: operation.key.as_ref().filter(|key| !key.is_nil()).map(bare),
+        id: (id.session, id.sequence),
+        is_blamed: blamed.contains(&operation.index),
+        operation,
+        attempts: Vec::new(),
+        first: None,
+        last: None,
+    };
+    operations.into_iter().zip(ids).map(call).collect()
+}
+
+fn messages<'a>(graph: &Graph<'a>) -> Vec<Message<'a>> {
+    let records = graph.run.execution.messages.as_ref().map_or(&[][..], |all| &all.sent);
+    let mut used = UsedFields::default();
+    for text in records.iter().filter_map(|record| record.text.as_deref()) {
+        used.add(text);
+    }
+    let (mut contents, mut seen) = (FxHashMap::default(), FxHashSet::default());
+    let mut all = Vec::with_capacity(records.len());
+    for record in records {
+        let text = record.text.as_deref();
+        let content = contents.entry((text, record.size)).or_insert_with(|| {
+            let size = format!("{} bytes", record.size);
+            let (kind, text) = (text.and_then(message_kind), used.shorten(text.unwrap_or(&size)));
+            let kind = clipped(kind.unwrap_or("packet"), 30);
+            Rc::new(Content { words: graph.words(&text), text: clipped(&text, 240), kind })
+        });
+        let content = content.clone();
+        let mut message = Message { record, content, origin: 0, is_novel: false, is_shown: false };
+        message.is_novel = seen.insert((record.from, record.to, text, message.is_lost()));
+        all.push(message);
+    }
+    all
+}
+
+fn has_node(graph: &Graph<'_>, node: NodeId) -> bool {
+    (1..=graph.nodes.len()).contains(&usize::from(node.0))
+}
+
+fn delivery(message: usize) -> Delivery {
+    Delivery { message, notice: String::new(), is_unusual: false }
+}
+
+fn recorded<'a>(graph: &Graph<'a>) -> Vec<Step<'a>> {
+    let execution = graph.run.execution;
+    let observed = execution.trace.iter().map(|traced| &traced.observation);
+    let observed = Vec::from_iter(observed.filter(|observation| !observation.is_passive()));
+    let calls = FxHashMap::from_iter(graph.calls.iter().map(|call| call.id).zip(0..));
+    let call = |id: &OperationId| calls.get(&(id.session, id.sequence)).copied();
+    let mut steps = Vec::with_capacity(execution.facts.steps.len());
+    for record in execution.facts.steps.iter().filter(|record| has_node(graph, record.node)) {
+        let (kind, received) = match &record.trigger {
+            Trigger::Start => (Kind::Start, None),
+            Trigger::Message(message) => (Kind::Node, Some(*message)),
+            Trigger::Timer(name) => (Kind::Timer(name), None),
+            Trigger::Request(id) => (Kind::Request(call(id)), None),
+            Trigger::Continued => (Kind::Continued, None),
+            Trigger::Death(unsynced) => (Kind::Death(unsynced), None),
+        };
+        let exists = |message: &usize| *message < graph.messages.len();
+        steps.push(Step {
+            time: record.time,
+            node: Some(record.node),
+            kind,
+            received: Vec::from_iter(received.filter(exists).map(delivery)),
+            observed: observed.get(record.observed.clone()).unwrap_or_default().to_vec(),
+            sent: record.sent.clone().take_while(exists).collect(),
+            replies: record
+                .replies
+                .iter()
+                .filter_map(|(id, reply)| Some((call(id)?, reply)))
+                .collect(),
+            io: &record.io,
+            assigned: &record.changed,
+            ..Step::default()
+        });
+    }
+    steps
+}
+
+/// In the order in which they belong to one step.
+enum Event<'a> {
+    Restart,
+    /// A client calls the node, so what follows may be a reaction to that.
+    Call,
+    Arrival(usize),
+    Observed(&'a Observation),
+    Printed(String),
+    Sent(usize),
+}
+
+fn events<'a>(graph: &Graph<'a>) -> Vec<(Nanos, NodeId, Event<'a>)> {
+    let (execution, mut events) = (graph.run.execution, Vec::new());
+    for outage in graph.outages.iter().filter(|outage| outage.kind == OutageKind::Killed) {
+        events.extend(outage.to.map(|time| (time, outage.node, Event::Restart)));
+    }
+    for Call { operation, .. } in &graph.calls {
+        events.extend(served_by(graph, operation).map(|node| (operation.call, node, Event::Call)));
+    }
+    let is_wanted = |message: &(usize, &Message<'_>)| {
+        let record = message.1.record;
+        !is_handshake(record) && has_node(graph, record.from)
+    };
+    let pauses =
+        Vec::from_iter(graph.outages.iter().filter(|outage| outage.kind == OutageKind::Paused));
+    for (position, message) in graph.messages.iter().enumerate().filter(is_wanted) {
+        let to = message.record.to;
+        for time in message.record.arrived.iter().filter(|_| !message.is_lost()) {
+            let ends = pauses.iter().filter(|pause| pause.node == to && pause.from <= *time);
+            let resumed =
+                ends.map(|pause| pause.to.unwrap_or(Nanos::MAX)).max().unwrap_or_default();
+            if resumed < Nanos::MAX {
+                events.push((resumed.max(*time), to, Event::Arrival(position)));
+            }
+        }
+    }
+    for traced in &execution.trace {
+        let topic = traced.observation.event();
+        if !Completion::TOPICS.contains(&topic) && ![BASELINE, LOGGED].contains(&topic) {
+            events.push((traced.time, traced.node, Event::Observed(&traced.observation)));
+        }
+    }
+    for traced in log_times::lines(execution) {
+        if let Observation::Note { text, .. } = traced.observation {
+            events.push((traced.time, traced.node, Event::Printed(text)));
+        }
+    }
+    for (stamp, note) in Note::all(execution) {
+        if note.is_failure() || matches!(note, Note::Command(_)) {
+            events.push((stamp.time, stamp.node, Event::Printed(note.to_string())));
+        }
+    }
+    for (position, message) in graph.messages.iter().enumerate().filter(is_wanted) {
+        events.push((message.record.time, message.record.from, Event::Sent(position)));
+    }
+    events.retain(|(_, node, _)| has_node(graph, *node));
+    events.sort_by_key(|(time, ..)| *time);
+    events
+}
+
+/// How long after its beginning a step of a node goes on.
+pub(crate) fn window(graph: &Graph<'_>) -> Nanos {
+    if graph.source == Source::Observed { MILLISECOND } else { Nanos::ZERO }
+}
+
+fn inferred<'a>(graph: &Graph<'a>) -> Vec<Step<'a>> {
+    let (mut steps, mut open) = (Vec::<Step<'a>>::new(), vec![None; graph.nodes.len()]);
+    for (time, node, event) in events(graph) {
+        let open: &mut Option<usize> = &mut open[usize::from(node.0) - 1];
+        let continues = open.is_some_and(|step| match &event {
+            Event::Restart | Event::Call => false,
+            Event::Arrival(_) => time == steps[step].time,
+            Event::Printed(_) if steps[step].printed.len() == MAX_LINES => false,
+            _ => time.saturating_sub(steps[step].time) <= window(graph),
+        });
+        if !continues {
+            *open = None;
+        }
+        if matches!(event, Event::Call) {
+            continue;
+        }
+        let position = *open.get_or_insert_with(|| {
+            steps.push(Step { time, node: Some(node), ..Step::default() });
+            steps.len() - 1
+        });
+        let step = &mut steps[position];
+        match event {
+            Event::Restart => step.kind = Kind::Start,
+            Event::Arrival(message) => step.received.push(delivery(message)),
+            Event::Observed(observation) => step.observed.push(observation),
+            Event::Printed(line) => step.printed.push(line),
+            Event::Sent(message) => step.sent.push(message),
+            Event::Call => {}
+        }
+    }
+    steps
+}
+
+fn served_by(graph: &Graph<'_>, operation: &story::Operation) -> Option<NodeId> {
+    operation.node.as_ref()?.parse().ok().filter(|node| has_node(graph, *node))
+}
+
+/// A simulated kill may wait for its victim's next step, and then has the time of the death.
+fn add_faults(graph: &mut Graph<'_>) {
+    let is_death = |step: &&Step<'_>| matches!(step.kind, Kind::Death(_));
+    let deaths =
+        Vec::from_iter(graph.steps.iter().filter(is_death).map(|step| (step.node, step.time)));
+    for outage in graph.outages.iter_mut().filter(|outage| outage.kind == OutageKind::Killed) {
+        let (during, applied) = (outage.from..=outage.to.unwrap_or(Nanos::MAX), outage.from);
+        let death =
+            deaths.iter().find(|(node, time)| *node == Some(outage.node) && during.contains(time));
+        let Some((_, time)) = death else { continue };
+        outage.from = *time;
+        let is_its = |fault: &&mut chaos_property::FaultRecord| {
+            fault.applied == Some(applied)
+                && fault.ended == outage.to
+                && fault.victims == [outage.node]
+        };
+        if let Some(fault) = graph.faults.iter_mut().find(is_its) {
+            fault.applied = Some(*time);
+        }
+    }
+    for (position, fault) in graph.faults.iter().enumerate() {
+        let Some(time) = fault.applied else { continue };
+        graph.steps.push(Step { time, kind: Kind::Fault(position), ..Step::default() });
+        // The restart of a node has its own step.
+        let restarts = |outage: &chaos_property::Outage| {
+            outage.kind == OutageKind::Killed
+                && outage.to == fault.ended
+                && fault.victims.contains(&outage.node)
+        };
+        if let Some(time) =
+            fault.ended.filter(|end| *end > time && !graph.outages.iter().any(restarts))
+        {
+            graph.steps.push(Step { time, kind: Kind::FaultEnd(position), ..Step::default() });
+        }
+    }
+    for (node, record) in graph.node_ids().zip(&graph.run.execution.nodes) {
+        if let Some(crash) = &record.crashed {
+            graph.steps.push(Step {
+                time: crash.time,
+                node: Some(node),
+                kind: Kind::Crash,
+                ..Step::default()
+            });
+        }
+    }
+}
+
+/// A call or a result needs a step of its own only if no recorded step of a node shows it.
+fn add_clients(graph: &mut Graph<'_>) {
+    let (mut requested, mut responded) =
+        (vec![None; graph.calls.len()], vec![None; graph.calls.len()]);
+    for step in &graph.steps {
+        if let Kind::Request(Some(call)) = step.kind {
+            requested[call].get_or_insert(step.time);
+        }
+        for call in step.responses() {
+            let end = graph.calls[call].operation.ret.unwrap_or_default();
+            if step.time <= end && end <= step.time + MILLISECOND {
+                responded[call] = Some(step.time);
+            }
+        }
+    }
+    for (position, Call { operation, .. }) in graph.calls.iter().enumerate() {
+        let node = served_by(graph, operation);
+        if requested[position].is_none_or(|time| time > operation.call + MILLISECOND) {
+            graph.steps.push(Step {
+                time: operation.call,
+                node,
+                kind: Kind::Call(position),
+                ..Step::default()
+            });
+        }
+        if let (Some(time), None) = (operation.ret, responded[position]) {
+            graph.steps.push(Step { time, node, kind: Kind::Return(position), ..Step::default() });
+        }
+    }
+}
+
+/// Gives each fact of the verdict a step, if none has its time and its node.
+fn add_verdict(graph: &mut Graph<'_>) {
+    let mut known = BTreeSet::new();
+    for step in graph.steps.iter().filter(|step| step.is_of_node()) {
+        known.insert((step.node, step.time));
+    }
+    for Call { operation, .. } in graph.calls.iter().filter(|call| call.is_blamed) {
+        known.extend(
+            [Some(operation.call), operation.ret].into_iter().flatten().map(|time| (None, time)),
+        );
+    }
+    for fact in &graph.violation.facts {
+        let (time, node) = (fact.time, fact.node.filter(|node| has_node(graph, *node)));
+        let since = if node.is_some() { time.saturating_sub(window(graph)) } else { time };
+        if known.range((node, since)..=(node, time)).next().is_none() {
+            let kind = if node.is_some() { Kind::Node } else { Kind::Remark };
+            graph.steps.push(Step { time, node, kind, ..Step::default() });
+            known.insert((node, time));
+        }
+    }
+}
+
+/// Sorts the steps, and tells messages, nodes and operations which are theirs.
+fn index(graph: &mut Graph<'_>) {
+    let is_death = |step: &&Step<'_>| matches!(step.kind, Kind::Death(_));
+    let deaths = BTreeSet::from_iter(graph.steps.iter().filter(is_death).map(|step| step.time));
+    // The row of a kill follows the last step of its victim.
+    let order = |step: &Step<'_>| match step.kind {
+        Kind::Fault(_) if deaths.contains(&step.time) => 3,
+        Kind::Fault(_) | Kind::FaultEnd(_) => 0,
+        Kind::Call(_) => 1,
+        Kind::Death(_) | Kind::Crash => 4,
+        Kind::Start if deaths.contains(&step.time) => 5,
+        Kind::Return(_) | Kind::Remark => 6,
+        _ => 2,
+    };
+    graph.steps.sort_by_cached_key(|step| (step.time, order(step)));
+    for (position, step) in graph.steps.iter().enumerate() {
+        for message in &step.sent {
+            graph.messages[*message].origin = position;
+        }
+        if let Some(node) = step.node.filter(|_| step.is_of_node()) {
+            graph.nodes[usize::from(node.0) - 1].steps.push(position);
+        }
+        match step.kind {
+            Kind::Call(call) => graph.calls[call].first = Some(position),
+            Kind::Return(call) => graph.calls[call].last = Some(position),
+            Kind::Request(Some(call)) => {
+                let is_redirect = |reply: &(usize, &Reply)| matches!(reply, (own, Reply::Redirect(_)) if *own == call);
+                if !step.replies.iter().any(is_redirect) {
+                    graph.calls[call].attempts.push(position);
+                    graph.calls[call].first.get_or_insert(position);
+                }
+            }
+            _ => {}
+        }
+        for call in step.responses() {
+            if graph.calls[call].operation.ret >= Some(step.time) {
+                graph.calls[call].last = Some(position);
+            }
+        }
+    }
+}
