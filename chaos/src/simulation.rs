@@ -6,15 +6,15 @@ use crate::plan::{Plan, Size};
 use crate::search::simulated_patterns;
 use crate::seeds::{FILE, Seeds};
 use crate::shrink::{Deadline, Interrupt, Trials, shrink};
-use crate::story::columns::{Look, story};
 use crate::story::{Run, words};
 use crate::targets::Targets;
 use crate::workload::{Workload, draw, load};
 use crate::world::WorldKind;
-use crate::world::sim::{Simulator, execute};
+use crate::world::sim::{Simulator, execute_recorded};
 use chaos_checker::Budget;
 use chaos_node::Target;
 use chaos_property::{Definition, Execution};
+use chaos_story::Story;
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
@@ -273,13 +273,13 @@ impl Runs {
         let deadline = Deadline::after(SHRINKING, &Interrupt::default());
         let shrunk = shrink(plan, &kind, &world, &self.targets, &deadline, &mut |_| {});
         let plan = &shrunk.plan;
-        // There is none if the time was over at once.
-        let execution = &shrunk.execution.unwrap_or_else(|| execute(plan, &self.targets));
+        let execution = &execute_recorded(plan, &self.targets);
         let outcomes = &check(plan, execution, &Budget::default());
         let summary = foremost(outcomes).map_or(&violation.summary, |shown| &shown.summary);
         let sentence = format!("{} violated {}: {summary}", self.name(), violation.property);
         let run = Run { plan, execution, outcomes, replay: "", world: WorldKind::Sim.name() };
-        let story = story(&run, &Look::default()).join("\n");
+        let story = run.violation().and_then(|shown| Story::of(&run, shown));
+        let story = story.as_ref().map(chaos_story::text::lines).unwrap_or_default().join("\n");
         (sentence, format!("shrunk to {}:\n\n{story}", Size::of(plan)))
     }
 }

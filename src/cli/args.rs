@@ -312,7 +312,7 @@ pub(super) enum Which {
 
 #[derive(Debug, Args)]
 pub(super) struct OpenArgs {
-    /// The folder of a run or a campaign, or a folder of campaigns to open the newest
+    /// A report, the folder of a run or a campaign, or a folder of campaigns to open the newest
     #[arg(default_value = "reports", value_name = "DIR")]
     pub(super) folder: PathBuf,
 }
@@ -362,7 +362,7 @@ pub(super) struct ExportArgs {
 #[derive(Clone, Debug, Args)]
 #[command(next_help_heading = "Events to print")]
 pub(super) struct LookArgs {
-    /// Only these topics, such as output,role,client,fault,send [default: all except messages]
+    /// Only these topics, such as output,role,client,fault,send [default: all except messages, baseline and refusal]
     #[arg(long, value_delimiter = ',', value_name = "TOPICS")]
     pub(super) topics: Vec<String>,
     /// Leave out these topics
@@ -538,6 +538,9 @@ pub(super) struct CheckArgs {
     /// Time limit; the result is unknown after it
     #[arg(long, default_value = "60s", value_name = "TIME")]
     pub(super) timeout: chaos_node::Nanos,
+    /// Also write a report to this file, which draws the counterexample of the history
+    #[arg(long, value_name = "FILE")]
+    pub(super) html: Option<PathBuf>,
 }
 
 #[derive(Debug, Args)]

@@ -1,5 +1,6 @@
 //! `chaos check`: checks recorded histories.
 
+mod drawing;
 mod maelstrom;
 mod parts;
 mod progress;
@@ -21,6 +22,7 @@ use chaos_checker::transactions::{Level, SessionLevel};
 use chaos_checker::{Budget, Consistency, Finding, Format, History, HistoryBuilder, HistoryError};
 use chaos_checker::{Event, EventType, Kind, Outcome, Value, Verdict};
 use chaos_node::{BALANCES, is_transaction};
+use drawing::Drawing;
 use progress::Progress;
 use std::collections::BTreeSet;
 use std::fmt;
@@ -32,7 +34,24 @@ use std::time::{Duration, Instant};
 use transactions::{Subject, levels};
 
 pub(super) fn check(args: &CheckArgs) -> Result<ExitCode, Failure> {
+    if let Some(html) = &args.html {
+        // It would overwrite a history if its file name was forgotten.
+        if html.extension().is_none_or(|extension| extension != "html" && extension != "htm") {
+            return Err(anyhow!(
+                "--html: expected the name of a report, such as `report.html`, found `{}`",
+                html.display()
+            ))
+            .usage();
+        } else if args.files.len() > 1 {
+            return Err(anyhow!(
+                "--html: a report shows one history, but there are {}",
+                args.files.len()
+            ))
+            .usage();
+        }
+    }
     let options = Options {
+        drawing: args.html.clone().map(Drawing::new),
         promises: promises(&args.consistency)?,
         names_levels: !args.consistency.is_empty(),
         is_default: args.model == "auto"
@@ -47,7 +66,14 @@ pub(super) fn check(args: &CheckArgs) -> Result<ExitCode, Failure> {
     let judge = |worst: ExitCode, path: &PathBuf| {
         let exhausted = format!("{}: unknown: memory did not suffice\n", path.display());
         when_exhausted(exhausted, worse(worst, ExitCode::Unknown).number());
-        let code = one(path, &options).unwrap_or_else(|failure| {
+        let drawn = |code| {
+            options
+                .drawing
+                .as_ref()
+                .map_or(Ok(()), |drawing| drawing.write(path, code))
+                .map(|()| code)
+        };
+        let code = one(path, &options).and_then(drawn).unwrap_or_else(|failure| {
             complain(&format!("error: {failure:#}"));
             ExitCode::from(&failure)
         });
@@ -67,6 +93,7 @@ struct Options {
     initial: Option<Value>,
     renames: Renames,
     limit: Duration,
+    drawing: Option<Drawing>,
 }
 
 fn renames(all: &[String]) -> Result<Renames, Failure> {
@@ -101,6 +128,9 @@ fn one(path: &Path, options: &Options) -> Result<ExitCode, Failure> {
         by_model(path, plan.as_ref(), options, start)?
     };
     answers.iter().try_for_each(|(_, text)| say(text))?;
+    if let Some(drawing) = &options.drawing {
+        drawing.add_verdicts(&answers);
+    }
     Ok(answers.iter().map(|(code, _)| *code).fold(ExitCode::Valid, worse))
 }
 
@@ -181,7 +211,7 @@ fn verdicts(
         }
         Model::Transactions(subject) => {
             let levels = levels(&options.promises, plan, history)?;
-            return subject.check(path, history, &levels, options.limit, start);
+            return subject.check(path, history, &levels, options, start);
         }
     };
     if kind.has_initial() {
@@ -192,7 +222,7 @@ fn verdicts(
         // Reading the file counts too.
         let since = if number == 0 { start } else { began };
         let expired = || since.elapsed() > options.limit;
-        let object = Object { path, kind, initial: options.initial.as_ref(), history };
+        let object = Object { path, kind, options, history };
         Ok(report(path, kind, *promise, began, object.judge(*promise, &budget(&expired))?))
     };
     options.promises.iter().enumerate().map(verdict).collect()
@@ -240,14 +270,15 @@ fn answer(finding: &Finding) -> Answer {
 struct Object<'a> {
     path: &'a Path,
     kind: Kind,
-    initial: Option<&'a Value>,
+    options: &'a Options,
     history: &'a History,
 }
 
 impl Object<'_> {
     /// Checks one consistency level.
     fn judge(&self, promise: Promise, budget: &Budget<'_>) -> Result<Answer, Failure> {
-        let Object { path, kind, initial, history } = *self;
+        let Object { path, kind, options, history } = *self;
+        let initial = options.initial.as_ref();
         let place = || path.display().to_string();
         let misfit = |error| anyhow!("{}: {error}{}", place(), suggestion(history));
         if initial.is_some() && !kind.has_initial() {
@@ -261,6 +292,13 @@ impl Object<'_> {
                     None => kind.check(history, budget),
                 };
                 let verdict = verdict.map_err(misfit).usage()?;
+                if let (Some(drawing), Verdict::Invalid(violation)) = (&options.drawing, &verdict) {
+                    // The attempts begin with the model's own initial state.
+                    let retold = initial
+                        .is_none()
+                        .then(|| kind.retell(history, violation.key.as_ref(), budget));
+                    drawing.add_violation(violation, retold.and_then(Result::ok).flatten());
+                }
                 let (code, why) = match &verdict {
                     Verdict::Valid(_) => valid(),
                     Verdict::Invalid(why) => violated(why),
@@ -272,7 +310,12 @@ impl Object<'_> {
             }
             Promise::Less(level) => {
                 let finding = kind.check_consistency_from(initial, history, level, budget);
-                answer(&finding.map_err(misfit).usage()?)
+                let finding = finding.map_err(misfit).usage()?;
+                if let (Some(drawing), Finding::Invalid(anomaly)) = (&options.drawing, &finding) {
+                    let operations = anomaly.cycle.iter().map(|link| link.operation.clone());
+                    drawing.add_operations(&anomaly.sentence, operations.collect());
+                }
+                answer(&finding)
             }
             Promise::Isolated(_) | Promise::InSessions(_) => {
                 let (place, model) = (place(), kind.name());

@@ -20,6 +20,7 @@ const LAYOUTS: [Layout; 4] = [
             "until-fail",
             "fail-fast",
             "seed",
+            "jobs",
             "exact",
             "sim",
             "tests",
@@ -95,8 +96,39 @@ const GROUPS: [(&str, &[&str]); 4] = [
     ),
 ];
 
+/// The commands by task, for `chaos --help`.
+const TASKS: [(&str, &[&str]); 5] = [
+    ("Find failures", &["init", "run", "test", "check"]),
+    ("Understand a failure", &["open", "serve", "logs", "shrink", "why"]),
+    ("Reproduce it, and verify its fix", &["replay", "pack"]),
+    ("Work with campaigns", &["merge", "export", "mutants"]),
+    (
+        "Set up and look up",
+        &["doctor", "kernel", "cache", "list", "schema", "completions", "man", "help"],
+    ),
+];
+
+/// Clap has only one list of commands.
+fn by_task(all: &Command) -> String {
+    let mut text = String::new();
+    for (task, names) in TASKS {
+        text += &format!("{task}:\n");
+        for name in names {
+            let about = all.find_subcommand(name).and_then(Command::get_about);
+            text +=
+                &format!("  {name:<13}{}\n", about.map(ToString::to_string).unwrap_or_default());
+        }
+        text.push('\n');
+    }
+    format!(
+        "{{about-with-newline}}\n{{usage-heading}} {{usage}}\n\n{text}Options:\n{{options}}{{after-help}}"
+    )
+}
+
 pub(super) fn command() -> Command {
-    Cli::command().mut_subcommands(|command| {
+    let all = Cli::command();
+    let template = by_task(&all);
+    all.help_template(template).mut_subcommands(|command| {
         let Some(layout) = LAYOUTS.iter().find(|it| it.name == command.get_name()) else {
             return command;
         };
@@ -120,7 +152,20 @@ fn placed(flag: Arg, layout: &Layout) -> Arg {
 
 #[cfg(test)]
 mod tests {
-    use super::{LAYOUTS, command};
+    use super::{LAYOUTS, TASKS, command};
+    use std::collections::BTreeSet;
+
+    #[test]
+    fn each_command_has_a_task() {
+        let all = command();
+        let visible =
+            all.get_subcommands().filter(|own| !own.is_hide_set()).map(|own| own.get_name());
+        let listed = TASKS.iter().flat_map(|(_, names)| names.iter().copied());
+        assert_eq!(BTreeSet::from_iter(visible), BTreeSet::from_iter(listed));
+        assert!(
+            command().render_help().to_string().contains("Find failures:\n  init         Write")
+        );
+    }
 
     #[test]
     fn short_help_has_the_common_flags_and_examples_that_parse() {

@@ -31,6 +31,13 @@ pub(super) fn open(args: &OpenArgs) -> Result<ExitCode, Failure> {
 /// The report of the folder, or of the newest campaign in it.
 fn page(folder: &Path) -> anyhow::Result<PathBuf> {
     let place = folder.display();
+    if folder.is_file() && folder.extension() == Some("html".as_ref()) {
+        return Ok(folder.to_owned());
+    } else if !folder.is_dir() {
+        return Err(anyhow!(
+            "{place}: no such folder or report: `chaos run` prints the one that it has written"
+        ));
+    }
     let entries = fs::read_dir(folder).with_context(|| place.to_string())?;
     if let Some(page) = own_page(folder) {
         return Ok(page);

@@ -9,7 +9,8 @@ use super::exit::{Blame, ExitCode, Failure};
 use super::say::say;
 use crate::report::folder::PAGE;
 use crate::report::html::folder_page;
-use anyhow::Context;
+use crate::report::html::sources::SOURCES_PAGE;
+use anyhow::{Context, anyhow};
 use bytes::Bytes;
 use chaos_connection::http::Stream;
 use http_body_util::{Either, Full};
@@ -20,7 +21,7 @@ use hyper::header::{
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper::{Method, Request, Response, StatusCode};
-use percent_encoding::percent_decode_str;
+use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, percent_encode};
 use std::cmp::Reverse;
 use std::convert::Infallible;
 use std::fs::{self, File};
@@ -55,7 +56,16 @@ type Answer = Response<Either<Full<Bytes>, FileBody>>;
 
 pub(super) fn serve(args: &ServeArgs) -> Result<ExitCode, Failure> {
     let place = args.folder.display();
-    fs::read_dir(&args.folder).with_context(|| place.to_string()).usage()?;
+    // A campaign that starts later will write there.
+    if args.folder == Path::new("reports") {
+        fs::create_dir_all(&args.folder).with_context(|| place.to_string()).unavailable()?;
+    }
+    if !args.folder.is_dir() {
+        return Err(anyhow!(
+            "{place}: no such folder: name that of a campaign, or of all campaigns"
+        ))
+        .usage();
+    }
     let folder = fs::canonicalize(&args.folder).with_context(|| place.to_string()).usage()?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     LocalSet::new().block_on(&runtime.unavailable()?, async {
@@ -189,10 +199,20 @@ fn entries(folder: &Path) -> Option<Vec<String>> {
 fn file(path: &Path) -> Option<Answer> {
     let own = fs::symlink_metadata(path).ok().filter(fs::Metadata::is_file)?;
     // Only our own pages may run scripts.
-    let is_page = path.file_name().is_some_and(|name| name == INDEX || name == PAGE);
+    let is_page =
+        path.file_name().is_some_and(|name| name == INDEX || name == PAGE || name == SOURCES_PAGE);
     let kind = if is_page { HTML } else { TEXT };
     let body = FileBody { file: File::open(path).ok()?, left: own.len() };
-    Some(answer(StatusCode::OK, kind, Either::Right(body)))
+    let mut answer = answer(StatusCode::OK, kind, Either::Right(body));
+    if is_page {
+        // A page can read this header, and corrects its commands if its folder was moved.
+        let folder =
+            percent_encode(path.parent()?.as_os_str().as_encoded_bytes(), NON_ALPHANUMERIC);
+        answer
+            .headers_mut()
+            .insert("server-timing", format!("folder;desc=\"{folder}\"").parse().ok()?);
+    }
+    Some(answer)
 }
 
 fn refusal(status: StatusCode) -> Answer {

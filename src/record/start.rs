@@ -118,6 +118,11 @@ pub struct WorkloadStart {
     /// The name of its target.
     #[serde(default)]
     pub target: String,
+    /// The sizes of its clusters. Earlier releases did not save them, nor the mutant.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub nodes: BTreeSet<u16>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub mutant: Option<String>,
     /// The property that the workload is expected to violate.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expect: Option<Property>,

@@ -15,6 +15,8 @@ pub(super) struct Checked {
     pub(super) held: u64,
     pub(super) violated: u64,
     pub(super) unknown: u64,
+    /// The runs in which it had nothing to check.
+    pub(super) vacuous: u64,
 }
 
 impl Checked {
@@ -29,7 +31,7 @@ impl Checked {
     /// `1,200 operations`. Runs of older releases have no amount.
     pub(super) fn amount(self, property: Property) -> String {
         match (self.amount, self.held + self.violated) {
-            (0, 0) => "nothing".to_owned(),
+            (0, 0) => "no evidence".to_owned(),
             (0, runs) => words::count(runs, "run"),
             // Each run repeats the same tests, so their sum is not the size of the suite.
             (amount, runs) if property == Property::SUITE => {
@@ -47,6 +49,7 @@ pub(super) fn checks(end: &CampaignEnd) -> BTreeMap<Property, Checked> {
             let (sum, violated) = (all.entry(*property).or_default(), part.violated(*property));
             sum.amount += verdicts.checked;
             sum.violated += violated;
+            sum.vacuous += verdicts.vacuous;
             sum.unknown += verdicts.unknown.runs;
             sum.held += verdicts.runs - violated - verdicts.unknown.runs - verdicts.vacuous;
         }

@@ -164,7 +164,8 @@ pub fn write(folder: &Path, run: &Run<'_>) -> Result<(), FolderError> {
     let mut execution = run.execution.clone();
     let capture = Capture::take(&mut execution).unwrap_or_default();
     // Messages that the nodes report say more than their packets.
-    execution.messages.get_or_insert_with(|| capture.messages(run.execution));
+    let target = chaos::vocabulary::target(&run.plan.target.name);
+    execution.messages.get_or_insert_with(|| capture.messages(run.execution, target));
     let written = write_files(folder, &Run { execution: &execution, ..*run });
     written.and(put(folder, PACKETS, |out| {
         pcapng::write(out, &capture, run).map_err(io::Error::other)
@@ -207,8 +208,23 @@ fn write_files(folder: &Path, run: &Run<'_>) -> Result<(), FolderError> {
         put(&own, "notes.log", |out| notes(out, id, run))
     }));
     written.push(working_directory(folder, &execution.facts.written));
-    written.push(put(folder, PAGE, |out| out.write_all(html::run_page(run).as_bytes())));
+    written.push(put(folder, PAGE, |out| out.write_all(page(folder, run).as_bytes())));
     written.into_iter().collect()
+}
+
+/// With a link to the campaign around the folder, if there is one.
+fn page(folder: &Path, run: &Run<'_>) -> String {
+    let campaign = folder.ancestors().skip(1).find(|above| above.join("campaign.json").is_file());
+    let home = campaign.or(folder.parent()).and_then(|above| folder.strip_prefix(above).ok());
+    let home = home.unwrap_or(folder);
+    let page = html::with_place(&html::run_page(run), folder, home);
+    match campaign {
+        Some(_) => {
+            let up = "../".repeat(home.components().count());
+            html::with_link(&page, &format!("{up}index.html"), "the campaign")
+        }
+        None => page,
+    }
 }
 
 fn working_directory(folder: &Path, written: &Written) -> Result<(), FolderError> {
@@ -275,7 +291,7 @@ pub(crate) fn write_why(
     put(folder, "why.json", |out| json(out, finding))?;
     let known = file::read(&folder.join(PAGE), MOST_JSON).unwrap_or_default();
     let page = html::with_why(&String::from_utf8_lossy(&known), run, finding)
-        .or_else(|| html::with_why(&html::run_page(run), run, finding))
+        .or_else(|| html::with_why(&self::page(folder, run), run, finding))
         .expect("a new report has a header");
     put(folder, PAGE, |out| out.write_all(page.as_bytes()))
 }

@@ -22,6 +22,8 @@ struct Running {
     campaign: CampaignEnd,
     began: Instant,
     written: Instant,
+    /// Whether runs have ended since.
+    is_outdated: bool,
 }
 
 impl Default for IndexPage {
@@ -39,7 +41,14 @@ impl IndexPage {
     fn ran(&mut self, run: &RunRecord) {
         let Some(running) = &mut self.running else { return };
         running.campaign.runs.add(run);
-        if running.written.elapsed() >= self.every {
+        running.is_outdated = true;
+        self.update(self.every);
+    }
+
+    fn update(&mut self, interval: Duration) {
+        let is_due =
+            |running: &&mut Running| running.is_outdated && running.written.elapsed() >= interval;
+        if let Some(running) = self.running.as_mut().filter(is_due) {
             running.write();
         }
     }
@@ -50,7 +59,7 @@ impl Running {
     fn write(&mut self) {
         self.campaign.elapsed = self.began.elapsed().into();
         let _ = write(&self.campaign, &html::running_page(&self.campaign));
-        self.written = Instant::now();
+        (self.written, self.is_outdated) = (Instant::now(), false);
     }
 }
 
@@ -63,7 +72,8 @@ impl Sink for IndexPage {
         match event {
             CampaignEvent::Started(start) => {
                 let (campaign, now) = (CampaignEnd::of(start), Instant::now());
-                self.running.insert(Running { campaign, began: now, written: now }).write();
+                let running = Running { campaign, began: now, written: now, is_outdated: true };
+                self.running.insert(running).write();
             }
             CampaignEvent::Recalled(run) | CampaignEvent::RunEnded(run) => self.ran(run),
             CampaignEvent::Ended(end) => {
@@ -75,7 +85,11 @@ impl Sink for IndexPage {
                 }
                 return write(end, &html::index_page(end));
             }
-            _ => {}
+            // The runs are over, and these may take minutes.
+            CampaignEvent::Examining(_) | CampaignEvent::Shrinking { .. } => {
+                self.update(Duration::ZERO)
+            }
+            _ => self.update(self.every),
         }
         Ok(())
     }
@@ -103,6 +117,12 @@ mod tests {
         }
         assert!(page().contains("<h1>4 runs so far") && page().contains("data-running"));
         assert!(page().contains("chaos replay reports/raft-kv/seed-17"), "the failure is there");
+        sink.every = Duration::MAX;
+        let run = Box::new(sample::runs(&end)[4].clone());
+        sink.event(&CampaignEvent::RunEnded(run.clone())).unwrap();
+        assert!(page().contains("<h1>4 runs so far"));
+        sink.event(&CampaignEvent::Shrinking { run, size: None }).unwrap();
+        assert!(page().contains("<h1>5 runs so far"));
         sink.event(&CampaignEvent::Ended(Box::new(end))).unwrap();
         assert!(page().contains("<h1>8 runs in") && !page().contains("data-running"));
     }

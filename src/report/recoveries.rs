@@ -64,7 +64,7 @@ pub(super) fn all(end: &CampaignEnd) -> Vec<RecoveryReport> {
                 fault: fault.clone(),
                 services: services.clone(),
                 count: times.count(),
-                median: times.rank(50).0,
+                median: times.median().0,
                 longest: times.rank(100).0,
             });
         }

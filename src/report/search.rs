@@ -22,7 +22,7 @@ pub(super) fn caused(end: &CampaignEnd) -> Option<String> {
         (inferred_failovers, "survived outage"),
         (if observed > 0 { catch_ups } else { 0 }, "catch-up"),
         (restarts, "restart"),
-        (drills, "drill"),
+        (drills, "further kill"),
     ];
     let counts =
         all.into_iter().filter(|it| it.0 > 0).map(|(count, noun)| words::count(count, noun));
@@ -36,7 +36,7 @@ pub(super) fn sweep(end: &CampaignEnd) -> Option<String> {
         workloads().filter_map(|workload| Some(workload.sweep?.0)).reduce(u64::saturating_add)?;
     let parts = workloads().filter_map(|workload| end.runs.part(&workload.name));
     let done = parts.map(|part| part.swept).sum::<u64>().min(all);
-    Some(format!("{done} of {}", words::count(all, "single outage")))
+    Some(format!("{done} of the {} with one fault at one node", words::count(all, "run")))
 }
 
 /// For each feature the number of the run that reached it first, in order, and the number of the last run.
@@ -56,8 +56,8 @@ pub(super) fn discoveries(end: &CampaignEnd) -> (Vec<u64>, u64) {
 pub(super) fn reached(end: &CampaignEnd) -> Option<String> {
     let (all, runs) = discoveries(end);
     Some(format!(
-        "{} for faults, the newest in run {} of {runs}",
-        words::count(all.len() as u64, "point"),
+        "{} to aim faults at, such as a write to a file, and the last new one in run {} of {runs}",
+        words::count(all.len() as u64, "place"),
         all.last()?
     ))
 }

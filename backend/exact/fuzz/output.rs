@@ -27,5 +27,5 @@ libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {
     let (arrived, bytes) = (Vec::new(), bytes.to_vec());
     capture.push(Packet { sent, from, to, arrived, is_forged: false, length, bytes });
     capture.add_to(&mut execution, sent, &["a secret é".to_owned()]);
-    Capture::take(&mut execution).unwrap().messages(&execution);
+    Capture::take(&mut execution).unwrap().messages(&execution, None);
 });

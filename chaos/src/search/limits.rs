@@ -134,6 +134,7 @@ pub(super) fn describe(
     let has_timing = workload
         .faults
         .iter()
+        .filter(|source| !workload.implied_faults.contains(&source.kind))
         .any(|source| source.waits() || !source.has_default_length || !source.has_default_interval);
     let limits = [
         (has_timing.then_some("`every`, `lasts` or `when`"), "other timings of its fault"),

@@ -268,6 +268,6 @@ impl<'a> Graph<'a> {
     }
 
     pub(crate) fn key_in<'t>(&self, text: &'t str) -> Option<&'t str> {
-        text.split([' ', '[', ']']).find(|word| self.keys.contains(*word))
+        text.split([' ', '/', '[', ']']).find(|word| self.keys.contains(*word))
     }
 }

@@ -5,8 +5,8 @@ use crate::words::clipped;
 use crate::{Arrow, Emphasis, Hidden, Lane, Line, Row, RowKind, Source, Span, Status, Style};
 use chaos_check::story::Outcome;
 use chaos_check::story::words::span;
-use chaos_node::{Nanos, NodeId, Reply, Value};
-use chaos_plan::facts::steps::Io;
+use chaos_node::{Nanos, NodeId, Observation, Reply, Value};
+use chaos_plan::facts::steps::{Io, NO_TIMERS, TIMERS};
 use chaos_plan::vocabulary;
 use chaos_property::OutageKind;
 
@@ -286,7 +286,9 @@ fn disk(io: &[Io], prefix: &str, is_last: bool) -> String {
         Io::Fsync => Some("fsync".to_owned()),
         Io::Send => None,
     };
-    let mut words = Vec::from_iter(io.iter().filter_map(word));
+    let mut batches = Vec::from_iter(io.split_inclusive(|io| *io == Io::Fsync));
+    batches.dedup();
+    let mut words = Vec::from_iter(batches.concat().iter().filter_map(word));
     if words.last().is_some_and(|last| last != "fsync") && is_last {
         words.push("no fsync".to_owned());
     }
@@ -404,9 +406,16 @@ fn variables(graph: &Graph<'_>, position: usize) -> Line {
     let step = &graph.steps[position];
     let Some(node) = step.node.filter(|_| step.is_of_node()) else { return Line::new() };
     let focus = |name: &str| graph.is_in_focus(name);
-    let mut changes = Vec::from_iter(
-        step.changes.iter().filter(|change| !step.is_shown || focus(change.name) != Some(false)),
-    );
+    // A new role has other timers, and removes the variables of the old one.
+    let has_new_role = step.kind != Kind::Start
+        && step.observed.iter().any(|seen| matches!(seen, Observation::Role { .. }));
+    let is_expected = |change: &Change<'_>| {
+        has_new_role
+            && (change.new.is_none() || (change.name == TIMERS && change.new != Some(NO_TIMERS)))
+    };
+    let is_wanted =
+        |change: &&Change<'_>| !step.is_shown || focus(change.name).unwrap_or(!is_expected(change));
+    let mut changes = Vec::from_iter(step.changes.iter().filter(is_wanted));
     let rank = |change: &Change<'_>| change.weight + f32::from(focus(change.name) == Some(true));
     changes.sort_by(|one, other| rank(other).total_cmp(&rank(one)));
     let mut line = Vec::from_iter(
@@ -434,15 +443,8 @@ fn variables(graph: &Graph<'_>, position: usize) -> Line {
             }
         }
     }
-    // A new role removes the variables of the old one.
-    let has_new_role = step.kind != Kind::Start
-        && step.observed.iter().any(|seen| matches!(seen, chaos_node::Observation::Role { .. }));
-    let removed = Vec::from_iter(
-        changes
-            .iter()
-            .filter(|change| change.new.is_none() && !has_new_role)
-            .map(|change| change.name),
-    );
+    let removed = changes.iter().filter(|change| change.new.is_none());
+    let removed = Vec::from_iter(removed.map(|change| change.name));
     if !removed.is_empty() {
         line.push(styled(Style::Unchanged, format!("gone: {}", clipped(&removed.join(", "), 70))));
     }

@@ -20,7 +20,7 @@ pub(crate) fn rows(graph: &mut Graph<'_>, nodes: &[Node]) -> Vec<Row> {
     let candidates = candidates(graph);
     let certain = candidates.iter().take_while(|step| graph.steps[**step].score >= CERTAIN).count();
     let room =
-        HEIGHT.saturating_sub(nodes.iter().map(|node| 5 + 16 * lines(&node.state, 150)).sum());
+        HEIGHT.saturating_sub(nodes.iter().map(|node| 5 + 16 * lines(&node.state, 130)).sum());
     // More steps take more room, so a binary search finds how many fit.
     let (mut fitting, mut too_many) = (0, candidates.len() + 1);
     while fitting + 1 < too_many {
@@ -64,7 +64,7 @@ fn lines(line: &Line, width: usize) -> usize {
 
 /// An estimate for the report, whose columns hold about these numbers of characters.
 fn height(graph: &Graph<'_>, row: &Row) -> usize {
-    let room = 205_usize.saturating_sub(5 * graph.nodes.len());
+    let room = 182_usize.saturating_sub(5 * graph.nodes.len());
     let [input, effect, state] = match graph.source {
         _ if row.kind == RowKind::Fold => return 21,
         _ if matches!(row.kind, RowKind::Fault | RowKind::Remark) => [room; 3],

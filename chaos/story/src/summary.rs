@@ -156,7 +156,7 @@ fn last_line(graph: &Graph<'_>, node: NodeId) -> Line {
         .filter_map(|step| Some((step.time, step.facts.iter().rfind(|fact| fact.is_printed)?)));
     let Some((time, line)) = lines.next() else { return Line::new() };
     vec![
-        styled(Style::Unchanged, format!("last line, at {}:", at(time))),
+        styled(Style::Sender, format!("last line, at {}:", at(time))),
         styled(Style::Printed, &line.text),
     ]
 }

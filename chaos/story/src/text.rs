@@ -69,14 +69,20 @@ pub fn cells(row: &Row) -> [Vec<String>; 3] {
 }
 
 fn joined(line: &Line, separator: &str) -> String {
-    let texts = line.iter().map(|span| match span.style {
-        Style::Verdict => format!("✗ {}", span.text),
-        Style::Notice => format!("! {}", span.text),
-        Style::Sends => format!("sends {}", span.text),
-        Style::Printed => format!("“{}”", span.text),
-        _ => span.text.clone(),
-    });
-    Vec::from_iter(texts).join(separator)
+    let mut joined = String::new();
+    for span in line {
+        if !joined.is_empty() {
+            joined += if joined.ends_with(':') { " " } else { separator };
+        }
+        joined += &match span.style {
+            Style::Verdict => format!("✗ {}", span.text),
+            Style::Notice => format!("! {}", span.text),
+            Style::Sends => format!("sends {}", span.text),
+            Style::Printed => format!("“{}”", span.text),
+            _ => span.text.clone(),
+        };
+    }
+    joined
 }
 
 fn log(entries: &[Entry]) -> String {

@@ -34,6 +34,8 @@ impl Source {
                 .map(|own| WorkloadStart {
                     name: own.name.clone(),
                     target: own.target.name.clone(),
+                    nodes: own.sizes().into_iter().collect(),
+                    mutant: own.target.mutant.clone(),
                     expect: own.expect,
                     requested: own.requested.clone(),
                     faults: fault_names(own, options),
@@ -64,6 +66,8 @@ impl Source {
             Source::Plan(plan) => vec![WorkloadStart {
                 name: plan.workload.clone(),
                 target: plan.target.name.clone(),
+                nodes: BTreeSet::from([plan.nodes]),
+                mutant: plan.target.mutant.clone(),
                 faults: (plan.all_faults().map(|fault| fault.kind()))
                     .chain(plan.script.iter().filter_map(|step| step.act.fault_kind()))
                     .map(str::to_owned)

@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 
 const MOST_REASONS: usize = 12;
-const MOST_WORDS: usize = 24;
+const MOST_WORDS: usize = 40;
 /// A longer word is a token or a body.
 const LONGEST_WORD: usize = 40;
 
@@ -84,8 +84,9 @@ fn general(reason: &str, names: &Names) -> String {
         let core = word.trim_end_matches([':', ',', ';', '`', ')']);
         let end = &word[core.len()..];
         let is_node = core.parse::<NodeId>().is_ok();
-        let is_status =
-            ["answered", "with", "→"].contains(&previous) && core.len() == 3 || previous == "code";
+        let is_status = ["answered", "with", "→", "a", "`redirect:"].contains(&previous)
+            && core.len() == 3
+            || previous == "code";
         let varies = varies(core);
         previous = word;
         match core {
@@ -135,6 +136,10 @@ mod tests {
                 "timed out: nothing listens on the node's port",
             ),
             ("n1 answered 500 to `put k12`: no row 7", "a node answered 500 to `put …`: no row …"),
+            (
+                "a 302 to n2 may mean that: add `redirect: 302`",
+                "a 302 to a node may mean that: add `redirect: 302`",
+            ),
             ("n2 refused with 409: 7", "a node refused with 409: …"),
             (
                 r#"n2 refused with 409: {"term":7,"error":"not_leader","message":"not leader","at":"http://10.0.0.1:80"}"#,

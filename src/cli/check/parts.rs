@@ -76,7 +76,7 @@ pub(super) fn check(
             return Ok(None);
         }
         ignored.extend(unchecked::operations(Model::Sequential(kind), &history, options));
-        let object = Object { path, kind, initial: options.initial.as_ref(), history: &history };
+        let object = Object { path, kind, options, history: &history };
         let answer = object.judge(Promise::Linearizable, &budget(&expired))?;
         found = match found {
             Some((_, (code, why))) if worse(code, answer.0) == code => Some((kind, (code, why))),

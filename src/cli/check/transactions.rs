@@ -1,18 +1,19 @@
 //! Checks histories of transactions: their isolation, or an invariant.
 
-use super::{Answer, Promise, headed, unknown, valid, violated};
+use super::drawing::Drawing;
+use super::{Answer, Options, Promise, headed, unknown, valid, violated};
 use crate::cli::exit::{Blame, ExitCode, Failure};
 use anyhow::{Context, anyhow};
 use chaos::plan::{Plan, Property};
 use chaos_checker::transactions::{
-    Invariant, Isolation, Kept, Level, SessionLevel, Standing, Workload, check_transactions,
-    reads_a_value,
+    Anomaly, Invariant, Isolation, Kept, Level, SessionLevel, Standing, Workload,
+    check_transactions, reads_a_value,
 };
 use chaos_checker::{Budget, Consistency, History};
 use chaos_node::{TRANSFER, Value, is_transaction};
 use std::fmt;
 use std::path::Path;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 /// What stands in place of a sequential model.
 #[derive(Clone, Copy)]
@@ -63,9 +64,10 @@ impl Subject {
         path: &Path,
         history: &History,
         levels: &[Wanted],
-        limit: Duration,
+        options: &Options,
         start: Instant,
     ) -> Result<Vec<Answer>, Failure> {
+        let (limit, drawing) = (options.limit, options.drawing.as_ref());
         let expired = || start.elapsed() > limit;
         let budget = Budget { expired: &expired, ..Budget::default() };
         let place = || path.display().to_string();
@@ -74,7 +76,12 @@ impl Subject {
             Subject::Invariant(invariant) => {
                 Ok(vec![match invariant.check(history).with_context(place).usage()? {
                     None => say("valid", valid()),
-                    Some(breach) => say("NOT valid", violated(&format!("{breach}\n"))),
+                    Some(breach) => {
+                        if let Some(drawing) = drawing {
+                            drawing.add_operations(&breach.sentence, breach.reads.clone());
+                        }
+                        say("NOT valid", violated(&format!("{breach}\n")))
+                    }
                 }])
             }
             Subject::Isolation(workload) => {
@@ -83,10 +90,10 @@ impl Subject {
                 let is_blind = !history.operations().iter().any(|one| reads_a_value(&one.output));
                 let verdicts = levels.iter().map(|level| {
                     let (said, mut answer) = match level {
-                        Wanted::Isolation(level) => judged(&isolation, *level),
+                        Wanted::Isolation(level) => judged(&isolation, *level, drawing),
                         Wanted::Sessions(level) => {
                             let kept = level.check(history, workload, &budget);
-                            kept_in_sessions(*level, kept.with_context(place).usage()?)
+                            kept_in_sessions(*level, kept.with_context(place).usage()?, drawing)
                         }
                     };
                     if answer.0 == ExitCode::Valid && !history.has_real_time() && matches!(level, Wanted::Isolation(_)) {
@@ -113,24 +120,33 @@ fn list(value: &Value) -> &[Value] {
 }
 
 /// The verdict on a level in words. It also names the strongest level that holds.
-fn judged(isolation: &Isolation, level: Level) -> (String, Answer) {
+fn judged(isolation: &Isolation, level: Level, drawing: Option<&Drawing>) -> (String, Answer) {
     let but = isolation.holds.map_or(String::new(), |held| format!(", but {held}"));
     match isolation.judge(level) {
         _ if isolation.committed == 0 => {
             ("unknown".to_owned(), unknown(&"no transaction was committed"))
         }
         Standing::Holds => (level.to_string(), valid()),
-        Standing::Broken(anomaly) => {
-            (format!("NOT {level}{but}"), violated(&format!("{anomaly}\n")))
-        }
+        Standing::Broken(anomaly) => (format!("NOT {level}{but}"), broken(anomaly, drawing)),
         Standing::Unknown => (format!("unknown whether {level}{but}"), unknown(&UNDECIDED)),
     }
 }
 
-fn kept_in_sessions(level: SessionLevel, kept: Kept) -> (String, Answer) {
+fn broken(anomaly: &Anomaly, drawing: Option<&Drawing>) -> Answer {
+    if let Some(drawing) = drawing {
+        drawing.add_anomaly(anomaly);
+    }
+    violated(&format!("{anomaly}\n"))
+}
+
+fn kept_in_sessions(
+    level: SessionLevel,
+    kept: Kept,
+    drawing: Option<&Drawing>,
+) -> (String, Answer) {
     match kept {
         Kept::Yes => (level.to_string(), valid()),
-        Kept::No(anomaly) => (format!("NOT {level}"), violated(&format!("{anomaly}\n"))),
+        Kept::No(anomaly) => (format!("NOT {level}"), broken(&anomaly, drawing)),
         Kept::Unknown => (format!("unknown whether {level}"), unknown(&UNDECIDED)),
     }
 }

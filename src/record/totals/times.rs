@@ -31,7 +31,15 @@ impl Times {
 
     /// The time that so many per cent of the runs did not exceed.
     pub fn rank(&self, percent: u64) -> Nanos {
-        let mut left = (self.runs * percent).div_ceil(100).saturating_sub(1);
+        self.nth((self.runs * percent).div_ceil(100).saturating_sub(1))
+    }
+
+    /// Of an even number of times, the mean of the two in the middle.
+    pub fn median(&self) -> Nanos {
+        Nanos(self.nth(self.runs.saturating_sub(1) / 2).0.midpoint(self.nth(self.runs / 2).0))
+    }
+
+    fn nth(&self, mut left: u64) -> Nanos {
         let found = self.iter().find(|(_, runs)| match left.checked_sub(*runs) {
             Some(rest) => {
                 left = rest;

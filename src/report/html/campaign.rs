@@ -3,8 +3,11 @@
 
 use super::counterexample::percent;
 use super::coverage::{faults, marks, own_tests, properties};
-use super::{Stage, findings, href, page, with_code};
-use crate::record::{CampaignEnd, Expectation, RunRecord, Runs, Status, Tally, WorkloadStart};
+use super::{Stage, findings, href, page, place, with_code};
+use crate::campaign::quoted;
+use crate::record::{
+    CampaignEnd, CampaignStart, Expectation, RunRecord, Runs, Status, Tally, WorkloadStart,
+};
 use crate::report::folder::PAGE;
 use crate::report::regressions::REGRESSIONS;
 use crate::report::{recoveries, words};
@@ -13,6 +16,8 @@ use chaos::text;
 use chaos_node::Nanos;
 use maud::{Markup, PreEscaped, html};
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
+use std::path::Path;
 
 /// Reasons for unknown runs that are shown.
 const MOST_REASONS: usize = 20;
@@ -92,9 +97,12 @@ fn header(end: &CampaignEnd, stage: Stage) -> Markup {
         header {
             p.kicker {
                 @if stage == Stage::Ended { span class={ "badge " (words::status(verdict)) } { (words::verdict(verdict)) } }
-                (text::one_line(&start.workload)) " · seeds from " (start.seed) " · "
+                (text::one_line(&start.workload))
+                @for part in cluster(start) { " · " (text::one_line(&part)) }
+                " · seeds from " (start.seed) " · "
                 (text::one_line(&start.world))
             }
+            (place(&start.out, Path::new("")))
             h1 { (headline(end, stage, tally)) }
             @if stage == Stage::Running {
                 p {
@@ -103,8 +111,9 @@ fn header(end: &CampaignEnd, stage: Stage) -> Markup {
                     ". This page reloads itself. If the campaign was killed, this continues it:"
                 }
                 pre.command {
-                    code { "chaos run --resume " (text::one_line(&start.out.to_string_lossy())) }
+                    code { "chaos run --resume " (text::one_line(&quoted(&start.out.to_string_lossy()))) }
                 }
+                p.caveat #paused hidden { "Reloading has paused while you use a field or select text." }
             }
             @if end.interrupted {
                 p {
@@ -122,6 +131,18 @@ fn header(end: &CampaignEnd, stage: Stage) -> Markup {
             }
         }
     }
+}
+
+/// The numbers of nodes, and the planted bugs.
+fn cluster(start: &CampaignStart) -> Vec<String> {
+    let clusters = || start.workloads.iter().filter(|workload| !workload.test);
+    let sizes = BTreeSet::from_iter(clusters().flat_map(|workload| &workload.nodes));
+    let nodes = sizes.first().zip(sizes.last()).map(|(fewest, most)| match fewest == most {
+        true => words::count(u64::from(**most), "node"),
+        false => format!("{fewest} to {most} nodes"),
+    });
+    let mutants = BTreeSet::from_iter(clusters().filter_map(|workload| workload.mutant.as_ref()));
+    nodes.into_iter().chain(mutants.into_iter().map(|mutant| format!("mutant {mutant}"))).collect()
 }
 
 /// While the campaign runs, missing evidence may still come.
@@ -325,7 +346,7 @@ fn distribution(runs: &Runs) -> Markup {
         "{} to {}; median {}, 90 % within {}, 99 % within {}",
         words::span(first),
         words::span(last),
-        rank(50),
+        words::span(times.median()),
         rank(90),
         rank(99),
     );
@@ -397,11 +418,17 @@ fn runs(end: &CampaignEnd) -> Markup {
                     ": failed and unknown runs, the slowest, those that were kept, and a sample of the "
                     "others. "
                 }
-                "All are in " a href="runs.jsonl" { "runs.jsonl" } "."
+                "All are in " a href="runs.jsonl" { "runs.jsonl" } ". "
+                "An operation is " code { "ok" } " if it succeeded, " code { "fail" } " if it was refused, and " code { "info" }
+                " if its outcome is unknown. Faults of 16/20 mean that 16 of 20 took effect."
+            }
+            @if let (Some(first), true) = (chosen.first(), chosen.iter().all(|run| run.folder.is_none())) {
+                p { "A campaign keeps no valid run without " code { "--keep" } ". This repeats one, and writes its report:" }
+                pre.command { code { (text::one_line(&first.replay)) } }
             }
             @if !chosen.is_empty() {
                 div.wide {
-                    table #all {
+                    table #all data-partial[(chosen.len() as u64) < tally.runs()] {
                         thead {
                             tr {
                                 @for (column, number) in COLUMNS {

@@ -14,7 +14,7 @@ use chaos::text;
 use chaos::text::bare;
 use chaos_checker::{Attempt, Retold};
 use chaos_node::Nanos;
-use chaos_property::FaultRecord;
+use chaos_property::{Evidence, FaultRecord};
 use maud::{Markup, html};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -59,11 +59,47 @@ pub(super) fn counterexample(
     if let Some(lost) = LostUpdate::of(run, violation, operations) {
         return lost_update(run, violation, operations, &lost);
     }
-    let attempts = Attempts::of(run, violation);
-    let events = attempts.as_ref().map_or(&violation.events, |attempts| &attempts.events);
+    let attempts =
+        (violation.property == Property::LINEARIZABLE).then(|| retold(run.plan, run.execution));
+    let attempts = attempts.flatten().and_then(Attempts::new);
+    drawn(
+        Source::Run(run),
+        violation,
+        violation.property == Property::LINEARIZABLE,
+        operations,
+        attempts.as_ref(),
+    )
+}
+
+/// Where the operations come from.
+#[derive(Clone, Copy)]
+pub(super) enum Source<'a> {
+    Run(&'a Run<'a>),
+    /// A history may have no times, so its operations have the numbers of their events instead.
+    History,
+}
+
+impl Source<'_> {
+    fn moment(self, time: Nanos, decimals: usize) -> String {
+        match self {
+            Source::Run(_) => format!("{:.*} s", decimals, time.as_secs_f64()),
+            Source::History => format!("event {}", time.0 + 1),
+        }
+    }
+}
+
+/// `is_of_orders` says that the violation is one of linearizability.
+pub(super) fn drawn(
+    source: Source<'_>,
+    violation: &Evidence,
+    is_of_orders: bool,
+    operations: &[Operation],
+    attempts: Option<&Attempts>,
+) -> Markup {
+    let events = attempts.map_or(&violation.events, |attempts| &attempts.events);
     let all: Vec<_> = operations.iter().filter(|op| events.contains(&op.index)).collect();
     let Some(culprit) = culprit(&all, violation) else { return explanation(violation) };
-    let start = match &attempts {
+    let start = match attempts {
         Some(attempts) => attempts.retold.start.as_deref(),
         None => violation.start.as_deref(),
     };
@@ -86,7 +122,7 @@ pub(super) fn counterexample(
                 @if let Some(start) = start {
                     (keys) " was " (text::shortened(&text::one_line(start), 80)) ". "
                 }
-                @if violation.property != Property::LINEARIZABLE {
+                @if !is_of_orders {
                     "These operations contradict each other"
                 } @else if all.len() == 1 {
                     "Nothing explains the result of this operation"
@@ -103,9 +139,9 @@ pub(super) fn counterexample(
                 "A bar runs from the call to the completion. The axis shows the order, not the duration."
             }
             @if let Some(cycle) = &violation.cycle { (circle(cycle, operations)) }
-            (Drawing::of(run, &shown, culprit, events, attempts.as_ref()).svg(violation))
-            @if let Some(attempts) = &attempts { (attempts.choice(&all, &keys)) }
-            (requests(run, &shown))
+            (Drawing::of(source, &shown, culprit, events, attempts).svg(violation))
+            @if let Some(attempts) = attempts { (attempts.choice(&all, &keys)) }
+            @if let Source::Run(run) = source { (requests(run, &shown)) }
             @if !violation.story.is_empty() {
                 details open[attempts.is_none() && violation.story.len() <= LONG] {
                     summary { "Explanation" }
@@ -121,7 +157,7 @@ pub(super) fn counterexample(
 }
 
 /// For a violation without operations.
-fn explanation(violation: &Violation) -> Markup {
+fn explanation(violation: &Evidence) -> Markup {
     html! {
         @if !violation.story.is_empty() {
             section #counterexample {
@@ -156,14 +192,14 @@ fn lost_update(
                 @if shown.len() < all.len() { "; the last " (shown.len() - 1) " of " (all.len() - 1) " are drawn" }
                 ". A bar runs from the call to the completion. The axis shows the order, not the duration."
             }
-            (Drawing::of(run, shown, read, &lost.events, None).svg(violation))
+            (Drawing::of(Source::Run(run), shown, read, &lost.events, None).svg(violation))
             (requests(run, shown))
         }
     }
 }
 
 /// The operation with the inexplicable result: it completed when the violation became visible.
-fn culprit<'a>(operations: &[&'a Operation], violation: &Violation) -> Option<&'a Operation> {
+fn culprit<'a>(operations: &[&'a Operation], violation: &Evidence) -> Option<&'a Operation> {
     let completed = |op: &&&Operation| op.ret == violation.time && op.outcome == Outcome::Ok;
     let last = || operations.iter().max_by_key(|op| op.ret);
     operations.iter().find(completed).or_else(last).copied()
@@ -173,7 +209,7 @@ fn culprit<'a>(operations: &[&'a Operation], violation: &Violation) -> Option<&'
 fn cited<'a>(
     operations: &'a [Operation],
     all: &[&Operation],
-    violation: &Violation,
+    violation: &Evidence,
 ) -> Vec<&'a Operation> {
     let first = all.iter().map(|op| op.call).min();
     let is_before = |op: &&Operation| op.outcome == Outcome::Ok && op.ret < first;
@@ -213,6 +249,7 @@ fn keys(operations: &[&Operation]) -> String {
 /// An axis on which all moments are equally far apart, with a lane for each client. An operation of unknown
 /// outcome may still happen, so its client goes on in a lane below.
 struct Drawing<'a> {
+    source: Source<'a>,
     moments: Vec<Nanos>,
     /// Decimals that tell all moments apart.
     decimals: usize,
@@ -226,7 +263,7 @@ struct Drawing<'a> {
 
 impl<'a> Drawing<'a> {
     fn of(
-        run: &Run<'a>,
+        source: Source<'a>,
         shown: &[&'a Operation],
         culprit: &'a Operation,
         events: &'a [u64],
@@ -240,7 +277,12 @@ impl<'a> Drawing<'a> {
             let started = fault.applied.is_some_and(|applied| applied <= last);
             started && fault.ended.is_none_or(|ended| ended >= first)
         };
-        let faults = run.faults().into_iter().filter(overlaps).collect();
+        let (faults, decimals) = match source {
+            Source::Run(run) => {
+                (run.faults().into_iter().filter(overlaps).collect(), decimals(&moments))
+            }
+            Source::History => (Vec::new(), 5),
+        };
         let mut lanes: BTreeMap<(u64, usize), Vec<&Operation>> = BTreeMap::new();
         let mut open: BTreeMap<u64, usize> = BTreeMap::new();
         for &operation in shown {
@@ -248,8 +290,7 @@ impl<'a> Drawing<'a> {
             lanes.entry((operation.process, *open)).or_default().push(operation);
             *open += usize::from(operation.outcome == Outcome::Info);
         }
-        let decimals = decimals(&moments);
-        Drawing { moments, decimals, faults, lanes, culprit, events, attempts }
+        Drawing { source, moments, decimals, faults, lanes, culprit, events, attempts }
     }
 
     /// The least width in pixels.
@@ -266,7 +307,7 @@ impl<'a> Drawing<'a> {
         (before as f64 + between) * 100.0 / (self.moments.len() + 1) as f64
     }
 
-    fn svg(&self, violation: &Violation) -> Markup {
+    fn svg(&self, violation: &Evidence) -> Markup {
         let about = text::one_line(&violation.summary);
         let rows = self.rows();
         let top = rows.iter().max().map_or(0, |last| (last + 1) * FAULT + 6);
@@ -289,7 +330,7 @@ impl<'a> Drawing<'a> {
                             @let x = percent(self.x(*moment));
                             line.tick x1=(x) x2=(x) y1=(top) y2=(bottom) {}
                             text.axis x=(x) y=(bottom + 15) text-anchor="middle" {
-                                (format!("{:.*} s", self.decimals, moment.as_secs_f64()))
+                                (self.source.moment(*moment, self.decimals))
                             }
                         }
                         @for (lane, operations) in self.lanes.values().enumerate() {
@@ -370,7 +411,7 @@ impl<'a> Drawing<'a> {
             (false, true) => "",
             (false, false) => "context",
         };
-        let hint = hint(operation);
+        let hint = hint(operation, self.source);
         let cross = if guilty { "✗ " } else { "" };
         html! {
             a class={ "op " (operation.outcome.name()) " " (role) } href={ "#op" (operation.index) }
@@ -402,9 +443,9 @@ fn answered(operation: &Operation) -> Option<&str> {
     operation.node.as_deref().filter(|_| operation.outcome != Outcome::Info)
 }
 
-fn hint(operation: &Operation) -> String {
-    let until = operation.ret.map_or("the end".to_owned(), words::at);
-    let (call, summary) = (words::at(operation.call), operation.summary());
+fn hint(operation: &Operation, source: Source<'_>) -> String {
+    let until = operation.ret.map_or("the end".to_owned(), |end| source.moment(end, 3));
+    let (call, summary) = (source.moment(operation.call, 3), operation.summary());
     let summary = text::shortened(&summary, 200);
     let node = answered(operation).map(text::one_line);
     let node = node.map_or(String::new(), |node| format!(", served by {node}"));
@@ -437,19 +478,15 @@ pub(super) fn percent(place: f64) -> String {
 }
 
 /// Orders of the operations, each as far as it gets.
-struct Attempts {
+pub(super) struct Attempts {
     /// The `invoke` events of the operations.
     events: Vec<u64>,
     retold: Retold,
 }
 
 impl Attempts {
-    /// Nothing if the violation is not one of linearizability, or has too many operations.
-    fn of(run: &Run<'_>, violation: &Violation) -> Option<Attempts> {
-        if violation.property != Property::LINEARIZABLE {
-            return None;
-        }
-        let (events, retold) = retold(run.plan, run.execution)?;
+    /// None if there are too many operations.
+    pub(super) fn new((events, retold): (Vec<u64>, Retold)) -> Option<Attempts> {
         (events.len() <= MOST && !retold.attempts.is_empty()).then_some(Attempts { events, retold })
     }
 

@@ -27,7 +27,12 @@ pub(super) fn properties(end: &CampaignEnd) -> Markup {
                                 tr {
                                     td.name { (property) }
                                     td { span class={ "badge " (words::status(checked.status())) } { (result(checked)) } }
-                                    td.name { (checked.amount(property)) }
+                                    td.name {
+                                        (checked.amount(property))
+                                        @if checked.vacuous > 0 && checked.held > 0 {
+                                            br; small { (words::count(checked.vacuous, "run")) " had nothing to check" }
+                                        }
+                                    }
                                     td.what { (with_code(&meaning(end, property))) }
                                 }
                             }

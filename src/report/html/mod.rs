@@ -6,10 +6,11 @@ mod coverage;
 mod cycle;
 mod data;
 mod findings;
+pub(crate) mod history;
 mod machine;
 mod run;
 mod search;
-pub(super) mod sources;
+pub(crate) mod sources;
 mod story;
 #[cfg(backend)]
 mod why;
@@ -17,7 +18,7 @@ mod why;
 pub use campaign::index_page;
 pub(crate) use campaign::running_page;
 pub use run::run_page;
-pub(super) use run::{with_link, with_name};
+pub(super) use run::{with_link, with_name, with_place};
 #[cfg(backend)]
 pub(super) use why::with_why;
 
@@ -70,6 +71,11 @@ fn page(title: &str, stage: Stage, content: &Markup) -> String {
         }
     };
     page.into_string()
+}
+
+/// Tells `page.js` where a page was written. Its commands name `folder`, and its links work while its path ends with `home`.
+fn place(folder: &Path, home: &Path) -> Markup {
+    html! { span #place hidden data-folder=(folder.to_string_lossy()) data-home=(home.to_string_lossy()) {} }
 }
 
 /// JSON as gzip in base64, which browsers decode. The same data gives the same bytes.

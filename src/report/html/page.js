@@ -1,5 +1,27 @@
 'use strict';
 
+// Adapts the commands of a folder that was moved, and removes the links of a page that has left its folder.
+const relocate = ({ folder, home }) => {
+  const path = decodeURIComponent(location.pathname).replace(/\/[^/]*$/, '');
+  const isFile = location.protocol === 'file:';
+  // `chaos serve` names the folder in this header.
+  const served = performance.getEntriesByType('navigation')[0]?.serverTiming?.find(({ name }) => name === 'folder');
+  const actual = isFile ? path : served && decodeURIComponent(served.description);
+  if (home && !path.endsWith(`/${home}`)) {
+    const links = document.querySelectorAll(isFile ? 'a:not([href^="#"])' : 'a[href^="../"]');
+    for (const link of links) link.replaceWith(...(link.closest('nav') ? [] : link.childNodes));
+    if (isFile) return;
+  }
+  if (!actual || `/${actual}`.endsWith(`/${folder.replace(/^\.\//, '')}`)) return;
+  const quoted = (word) => (/^[\w./,+=-]*$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`);
+  const escaped = folder.replace(/[^\w]/g, '\\$&');
+  const argument = new RegExp(`(?<= )(?:'${escaped}([^']*)'|${escaped}(\\S*))`);
+  for (const command of document.querySelectorAll('pre.command code')) {
+    command.textContent = command.textContent.replace(argument, (_, one, other) => quoted(actual + (one ?? other)));
+  }
+};
+if (document.getElementById('place')) relocate(document.getElementById('place').dataset);
+
 for (const box of document.querySelectorAll('pre.command')) {
   const button = document.createElement('button');
   button.type = 'button';
@@ -35,10 +57,11 @@ for (const box of document.querySelectorAll('.wide, pre.log')) {
   scrolling.observe(box);
 }
 
-// The page of a running campaign reloads itself, but not while someone selects text or uses the table.
+// The page of a running campaign reloads itself, but not while someone selects text or uses a field.
 const reload = () => {
-  const used = document.getElementById('runs')?.contains(document.activeElement) || !getSelection().isCollapsed;
-  if (used || document.hidden) setTimeout(reload, 500);
+  const isUsed = document.activeElement.matches('input, select') || !getSelection().isCollapsed;
+  document.getElementById('paused').hidden = !isUsed;
+  if (isUsed || document.hidden) setTimeout(reload, 500);
   else location.reload();
 };
 if ('running' in document.documentElement.dataset) setTimeout(reload, 2000);

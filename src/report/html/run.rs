@@ -21,6 +21,7 @@ use chaos_story::Story;
 use maud::{Markup, PreEscaped, html};
 use std::collections::BTreeSet;
 use std::ops::Range;
+use std::path::Path;
 
 /// Rows of the table of operations.
 const MOST_OPERATIONS: usize = 400;
@@ -51,8 +52,13 @@ pub(crate) fn with_link(page: &str, href: &str, text: &str) -> String {
     if page.contains(&format!("<a href=\"{href}\">")) {
         return page.to_owned();
     }
-    let link = html! { p { a href=(href) { (with_code(text)) } } (PreEscaped(LINK)) };
+    let link = html! { a href=(href) { (with_code(text)) } (PreEscaped(LINK)) };
     page.replacen(LINK, &link.into_string(), 1)
+}
+
+/// See [`place`](super::place).
+pub(crate) fn with_place(page: &str, folder: &Path, home: &Path) -> String {
+    page.replacen(LINK, &(super::place(folder, home).into_string() + LINK), 1)
 }
 
 /// Renames the run in the header and the title of its page.
@@ -205,7 +211,7 @@ fn header(run: &Run<'_>, violation: Option<&Violation>) -> Markup {
             @if let Some(trouble) = &run.execution.trouble {
                 p { "Properties that are not violated are unknown: " (with_code(&text::one_line(trouble))) "." }
             }
-            (PreEscaped(LINK))
+            nav { (PreEscaped(LINK)) }
         }
     }
 }

@@ -12,7 +12,7 @@ pub(super) fn section(end: &CampaignEnd) -> Markup {
             section #search {
                 h2 { "Search" }
                 @if let Some(caused) = caused { p { "The system went through " (caused) "." } }
-                @if let Some(sweep) = sweep { p { "The sweep has run " (super::with_code(&sweep)) "." } }
+                @if let Some(sweep) = sweep { p { "The search has done " (super::with_code(&sweep)) "." } }
                 @if let Some(reached) = reached {
                     p { "The runs reached " (reached) ". While the curve rises, a longer search is worthwhile." }
                     (plot(end))

@@ -180,7 +180,9 @@ fn commands(out: &mut String, finding: &Finding<'_>, end: &CampaignEnd) {
     if let Some(folder) = folder
         && finding.counterexample().is_some_and(|it| {
             it.unfinished
-                && !(1..=SHORT_SCRIPT).contains(&it.steps.len())
+                && !(1..=SHORT_SCRIPT).contains(
+                    &it.steps.iter().filter(|line| !line.trim_start().starts_with('#')).count(),
+                )
                 && (it.is_test || it.size.operations + it.size.faults > 1)
         })
     {

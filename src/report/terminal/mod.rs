@@ -1,5 +1,4 @@
-//! A campaign on the terminal: progress, each failure as it is found, and at the end a summary whose last
-//! line is the command that reproduces the first failure.
+//! A campaign on the terminal: progress, each failure as it is found, and at the end a summary.
 //!
 //! Progress goes to the standard error: a bar if that is a terminal, else plain lines. The summary goes to
 //! the standard output.
@@ -215,11 +214,17 @@ impl Terminal {
 
     fn announce(&mut self, run: &RunRecord) -> io::Result<()> {
         if self.detail == Detail::Verbose {
-            self.say(&over(run, self.progress.several().is_some()))?;
+            let origin = run
+                .lineage
+                .as_ref()
+                .map(|lineage| format!(" ({})", text::one_line(&lineage.origin())));
+            self.say(&over(run, self.progress.several().is_some(), &origin.unwrap_or_default()))?;
         } else if run.status == Status::Invalid && !run.is_accepted() {
             self.failed += 1;
             match self.failed {
-                ..=REPORTED_AT_ONCE => self.say(&over(run, self.progress.several().is_some()))?,
+                ..=REPORTED_AT_ONCE => {
+                    self.say(&over(run, self.progress.several().is_some(), ""))?
+                }
                 failed if failed == REPORTED_AT_ONCE + 1 => {
                     self.say("more failures are in the summary at the end")?;
                 }
@@ -404,7 +409,7 @@ fn live(parts: &[Part]) -> String {
 }
 
 /// A finished run in a line.
-fn over(run: &RunRecord, several: bool) -> String {
+fn over(run: &RunRecord, several: bool, origin: &str) -> String {
     let what = match (run.violation(), run.unknown()) {
         _ if run.is_accepted() => {
             format!("accepted: {}", text::one_line(&run.failures[0].title.to_string()))
@@ -418,7 +423,7 @@ fn over(run: &RunRecord, several: bool) -> String {
         (None, Some(reason)) => format!("unknown: {}", text::one_line(reason)),
         (None, None) => format!("valid, {}", words::span(run.cluster_time)),
     };
-    format!("{}: {what}", words::recorded(run, several))
+    format!("{}{origin}: {what}", words::recorded(run, several))
 }
 
 /// Plain lines are written this often, even if nothing has changed.

@@ -124,10 +124,10 @@ impl Progress {
         self.statuses.remove(&None);
     }
 
-    /// `trial 7 at 3.1 s, 2 faults`
+    /// `trial 7 at 3.1 s, 2 faults`, or `trial 7, booting`
     fn trial(&self) -> Option<String> {
         let (status, time) = self.statuses.get(&None)?;
-        Some(format!("trial {} at {}, {status}", self.trials_ended + 1, words::span(*time)))
+        Some(format!("trial {}{}", self.trials_ended + 1, doing(*status, *time)))
     }
 
     pub(super) fn verifying(&mut self, done: u64, trials: u64, now: Duration) {
@@ -189,12 +189,12 @@ impl Progress {
         });
         match (self.statuses.get(&Some(seed)), percent) {
             (Some((status, time)), _) if self.has_failed(workload, seed) => {
-                format!(" again, at {}, {status}", words::span(*time))
+                format!(" again{}", doing(*status, *time))
             }
             (Some((status @ RunStatus::Faults(_), time)), Some(percent @ ..100)) => {
                 format!(" at {}, {status} ({percent} %)", words::span(*time))
             }
-            (Some((status, time)), _) => format!(" at {}, {status}", words::span(*time)),
+            (Some((status, time)), _) => doing(*status, *time),
             (None, Some(percent @ ..100)) => format!(" ({percent} %)"),
             (None, Some(_)) => format!(
                 " (for {})",
@@ -270,7 +270,7 @@ impl Progress {
         }
         match (self.done(), self.parts.iter().map(|part| part.running.len()).sum()) {
             (0, 0) if let Some((_, time)) = self.statuses.get(&None) => {
-                return format!("{} · first boot, at {}", parts.join(" · "), words::span(*time));
+                return format!("{} · first boot{}", parts.join(" · "), own_time(*time));
             }
             (0, 0) => parts.push("starting".to_owned()),
             (0, running) => {
@@ -327,6 +327,16 @@ impl Progress {
             _ => Some(format!("running {seeds} +{more}")),
         }
     }
+}
+
+/// ` at 3.1 s, 2 faults`
+fn doing(status: RunStatus, time: Nanos) -> String {
+    format!("{}, {status}", own_time(time))
+}
+
+/// A run's own clock only says something once it has advanced.
+fn own_time(time: Nanos) -> String {
+    if time < Nanos::from_secs(1) { String::new() } else { format!(" at {}", words::span(time)) }
 }
 
 /// Continues a line below, if it does not fit behind the `margin` of the bar. Its end is the part that changes.

@@ -6,10 +6,11 @@ use super::passed;
 use crate::campaign::quoted;
 use crate::record::{
     CampaignEnd, Expectation, FaultCounts, FixVerdict, NotReproduced, OperationCounts, Recurrence,
-    RunRecord, Spans, Status, Tally, TotalCosts, WorkloadStart,
+    RunRecord, Spans, State, Status, Tally, TotalCosts, WorkloadStart,
 };
 use crate::report::{checks, recoveries, search, words};
 use chaos::check::{Property, ViolationKind};
+use chaos::client::GaveUp;
 use chaos::diagnostic::{Diagnostic, Severity};
 use chaos::experiment::verification::Verification;
 use chaos::facts::notes::ServiceKind;
@@ -42,7 +43,7 @@ pub(super) enum Detail {
 
 /// What matters comes first: failures or what held, then what is in doubt, and at last the sums in a line.
 pub(super) fn summary(end: &CampaignEnd, detail: Detail, paint: Paint) -> String {
-    let (verbose, is_brief) = (detail == Detail::Verbose, detail == Detail::Screen);
+    let verbose = detail == Detail::Verbose;
     let tally = &end.runs.tally;
     let mut out = String::new();
     let has_passed = passed::applies(end);
@@ -66,7 +67,7 @@ pub(super) fn summary(end: &CampaignEnd, detail: Detail, paint: Paint) -> String
     own_tests(&mut out, end, verbose, paint);
     expectations(&mut out, end, paint);
     findings(&mut out, end, paint);
-    unknowns(&mut out, end, is_brief, paint);
+    unknowns(&mut out, end, paint);
     regressions(&mut out, end, paint);
     reproduction(&mut out, end, paint);
     diagnostics(&mut out, end, detail, paint);
@@ -76,23 +77,44 @@ pub(super) fn summary(end: &CampaignEnd, detail: Detail, paint: Paint) -> String
     if !has_passed || out.len() > head {
         let _ = writeln!(out);
     }
-    never_reached(&mut out, end);
+    if verbose || !has_new_finding(end) {
+        statistics(&mut out, end, detail);
+    } else if tally.operations.ok < tally.operations.fail {
+        // They may explain the finding.
+        refusals(&mut out, end, verbose);
+    }
+    let _ = writeln!(out, "report   chaos open {}", shown(&end.start.out));
+    if let Some(command) = words::resume(end) {
+        let _ = writeln!(out, "go on    {}", text::one_line(&command));
+    }
+    let _ = writeln!(out, "{}", sums(tally, end, paint));
+    text::without_ci_commands(&out)
+}
+
+/// Then the summary ends with the findings, what to do next, and the totals.
+fn has_new_finding(end: &CampaignEnd) -> bool {
+    end.findings().iter().any(|finding| finding.state == State::New)
+}
+
+/// What was tested, and how far the search has come.
+fn statistics(out: &mut String, end: &CampaignEnd, detail: Detail) {
+    let (verbose, has_passed) = (detail == Detail::Verbose, passed::applies(end));
+    never_reached(out, end);
     // Faults cause them, so they only matter if they may explain a doubt.
     let are_declared =
         has_passed && !verbose && checks::checks(end).contains_key(&Property::REFUSALS);
-    if !(is_brief || are_declared)
+    let operations = end.runs.tally.operations;
+    if !(detail == Detail::Screen || are_declared)
         || end.status() == Status::Unknown
-        || tally.operations.ok < tally.operations.fail
+        || operations.ok < operations.fail
     {
-        refusals(&mut out, end, verbose);
+        refusals(out, end, verbose);
     }
-    checked(&mut out, end, verbose, has_passed);
-    for (label, text) in [
-        ("caused", search::caused(end)),
-        ("sweep", search::sweep(end)),
-        ("reached", search::reached(end).filter(|_| !is_brief)),
-    ] {
-        out.extend(text.map(|text| format!("{label:<9}{text}\n")));
+    checked(out, end, verbose, has_passed);
+    labelled(out, "caused", &Vec::from_iter(search::caused(end)));
+    if verbose {
+        labelled(out, "tried", &Vec::from_iter(search::sweep(end)));
+        labelled(out, "reached", &Vec::from_iter(search::reached(end)));
     }
     let shown_recoveries = match detail {
         Detail::Screen => usize::from(has_passed),
@@ -103,13 +125,7 @@ pub(super) fn summary(end: &CampaignEnd, detail: Detail, paint: Paint) -> String
         let _ =
             writeln!(out, "{:<9}{}", if index == 0 { "recovery" } else { "" }, recovery.line(end));
     }
-    costs(&mut out, &end.runs.costs);
-    let _ = writeln!(out, "report   chaos open {}", shown(&end.start.out));
-    if let Some(command) = words::resume(end) {
-        let _ = writeln!(out, "go on    {}", text::one_line(&command));
-    }
-    let _ = writeln!(out, "{}", sums(tally, end, paint));
-    text::without_ci_commands(&out)
+    costs(out, &end.runs.costs);
 }
 
 fn expectations(out: &mut String, end: &CampaignEnd, paint: Paint) {
@@ -186,6 +202,8 @@ fn diagnostics(out: &mut String, end: &CampaignEnd, detail: Detail, paint: Paint
     let (notes, mut all): (Vec<_>, Vec<_>) = end.diagnostics().into_iter().partition(|reported| {
         folds && reported.severity == Severity::Note && !explains_failure(&reported.diagnostic)
     });
+    let is_brief = detail != Detail::Verbose && has_new_finding(end);
+    all.retain(|reported| !(is_brief && is_of_search(&reported.diagnostic)));
     // One interruption leaves several steps unfinished, and their advice is the same.
     let is_unfinished =
         |diagnostic: &Diagnostic| matches!(diagnostic, Diagnostic::Unfinished { .. });
@@ -215,7 +233,7 @@ fn diagnostics(out: &mut String, end: &CampaignEnd, detail: Detail, paint: Paint
         };
     }
     let mut names = BTreeSet::new();
-    for note in &notes {
+    for note in notes.iter().filter(|note| !(is_brief && is_of_search(&note.diagnostic))) {
         match note.diagnostic {
             Diagnostic::SituationsLeft { tried, total, runs, .. } => {
                 let rest = match end.start.runs {
@@ -244,6 +262,16 @@ fn diagnostics(out: &mut String, end: &CampaignEnd, detail: Detail, paint: Paint
     }
 }
 
+fn is_of_search(note: &Diagnostic) -> bool {
+    matches!(
+        note,
+        Diagnostic::SituationsLeft { .. }
+            | Diagnostic::SituationsTried { .. }
+            | Diagnostic::AmountsTried { .. }
+            | Diagnostic::SearchLimited { .. }
+    )
+}
+
 fn explains_failure(note: &Diagnostic) -> bool {
     matches!(
         note,
@@ -253,17 +281,13 @@ fn explains_failure(note: &Diagnostic) -> bool {
     )
 }
 
-fn unknowns(out: &mut String, end: &CampaignEnd, wraps: bool, paint: Paint) {
+fn unknowns(out: &mut String, end: &CampaignEnd, paint: Paint) {
     for (reason, (runs, first)) in end.runs.undecided().into_iter().take(SHOWN) {
         let reason = text::one_line(reason);
         let (count, example) = (words::count(runs, "run"), words::named(first, end));
         let unknown = paint.doubtful("unknown");
-        let reason = if wraps {
-            format!("\n  {}", text::wrapped(&reason, WIDTH - 2).join("\n  "))
-        } else {
-            format!(" {reason}")
-        };
-        let _ = writeln!(out, "\n{unknown} {count}, such as {example}:{reason}");
+        let reason = text::wrapped(&reason, WIDTH - 2).join("\n  ");
+        let _ = writeln!(out, "\n{unknown} {count}, such as {example}:\n  {reason}");
     }
 }
 
@@ -350,7 +374,12 @@ fn refusals(out: &mut String, end: &CampaignEnd, verbose: bool) {
         reasons.sort_by_key(|(_, count)| Reverse(**count));
         for (reason, count) in reasons.into_iter().take(SHOWN) {
             let (count, all) = (words::grouped(*count), words::grouped(all));
-            let _ = writeln!(out, "{label:<9}{count} of {all}: {}", text::one_line(reason));
+            // That tag only says that the client did not send the request again.
+            let reason = reason
+                .strip_prefix(GaveUp::TriedOnce.tag())
+                .map_or(&**reason, |rest| rest.trim_start_matches(": "));
+            let _ =
+                writeln!(out, "{label:<9}{count} of {all} operations: {}", text::one_line(reason));
         }
     }
 }

@@ -102,8 +102,8 @@ fn claim(operation: &Operation<'_>) -> Option<Claim> {
 
 fn two_leaders(first: Claim, other: Claim, last: Claim) -> Verdict {
     let summary = format!(
-        "{} claimed to lead while {} led: {} claimed epoch {} both before and after",
-        other.node, first.node, first.node, first.epoch
+        "{0} claimed to lead while {1} led: before and after that claim, {1} said that it leads in epoch {2}",
+        other.node, first.node, first.epoch
     );
     let fact = |claim: Claim, time, text: &str| {
         Fact::of(claim.node, time, format!("{text} that it leads in epoch {}", claim.epoch))
@@ -143,7 +143,7 @@ mod tests {
     #[test]
     fn a_claim_while_another_node_led_is_found() {
         let verdict = judged(&[((0, 1), 1, 1, 1), ((2, 3), 2, 2, 1), ((4, 5), 1, 1, 1)]);
-        let wanted = "n2 claimed to lead while n1 led: n1 claimed epoch 1 both before and after";
+        let wanted = "n2 claimed to lead while n1 led: before and after that claim, n1 said that it leads in epoch 1";
         assert_eq!(invalid(verdict).summary, wanted);
     }
 

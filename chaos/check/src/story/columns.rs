@@ -6,11 +6,12 @@
 
 use super::{Operation, Run, words};
 use crate::check::{Fact, Verdict, Violation};
+use chaos_client::Completion;
 use chaos_node::{LeaseFact, Nanos, NodeId, Observation, Role};
 use chaos_plan::facts::LogLine;
 use chaos_plan::facts::capture::is_handshake;
 use chaos_plan::facts::log_times::{self, OUTPUT};
-use chaos_plan::facts::notes::Note;
+use chaos_plan::facts::notes::{BASELINE, Note};
 use chaos_plan::plan::Names;
 use chaos_plan::vocabulary::Vocabulary;
 use chaos_property::{
@@ -23,7 +24,7 @@ use std::collections::BTreeSet;
 /// What to show of a run, and how.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Look {
-    /// Only these topics; if empty, all but messages.
+    /// Only these topics; if empty, all but messages, the baseline and the notes on refusals.
     pub topics: Vec<String>,
     /// Also messages, if `topics` is empty.
     pub messages: bool,
@@ -57,6 +58,8 @@ impl Default for Look {
 const MESSAGES: [&str; 2] = ["send", "receive"];
 /// The topic of the packets that open and close connections. They would bury the messages, so it must be named.
 const HANDSHAKE: &str = "handshake";
+/// The result of the operation says the same.
+const REFUSAL: &str = Completion::TOPICS[1];
 /// The topic of logs without times. It also selects those with times.
 const STDERR: &str = "stderr";
 /// The topic of violations, which are always shown.
@@ -68,7 +71,7 @@ impl Look {
             topics.iter().any(|it| *it == item.topic || (it == STDERR && item.topic == OUTPUT))
         };
         let topic = match self.topics.is_empty() {
-            true if item.topic == HANDSHAKE => false,
+            true if [HANDSHAKE, BASELINE, REFUSAL].contains(&item.topic.as_str()) => false,
             true => self.messages || !MESSAGES.contains(&item.topic.as_str()),
             false => named(&self.topics),
         };
@@ -99,11 +102,6 @@ pub fn lines(run: &Run<'_>, look: &Look) -> Vec<String> {
     lines.extend(told(run, &items, look));
     lines.extend(foot(run, look));
     lines.iter().map(|line| text::without_ci_commands(line)).collect()
-}
-
-/// What happened in a run, and nothing else.
-pub fn story(run: &Run<'_>, look: &Look) -> Vec<String> {
-    told(run, &items(run), look)
 }
 
 fn told(run: &Run<'_>, items: &[Item], look: &Look) -> Vec<String> {
@@ -262,15 +260,20 @@ fn clients(run: &Run<'_>, items: &mut Vec<Item>) {
     let guilty: BTreeSet<u64> = violations.flat_map(|it| run.blamed(it, &operations)).collect();
     super::name_nodes(&mut operations, &run.names());
     for operation in operations {
-        client(&operation, guilty.contains(&operation.index), items);
+        let is_guilty = guilty.contains(&operation.index);
+        // These are the probes of chaos, unless the run has failed among them.
+        let is_probe = !is_guilty
+            && Some(operation.call) < run.execution.phases.ready
+            && operation.input.is_nil();
+        client(&operation, if is_probe { BASELINE } else { "client" }, is_guilty, items);
     }
 }
 
-fn client(operation: &Operation, guilty: bool, items: &mut Vec<Item>) {
+fn client(operation: &Operation, topic: &str, guilty: bool, items: &mut Vec<Item>) {
     let (mark, plain) = if guilty { ("▲ ", Tone::Bad) } else { ("", Tone::Plain) };
     let Operation { process, call, ret, outcome, error, node, .. } = operation;
     let mut add = |time, tone, said: String| {
-        items.push(Item::new(time, Place::Clients, "client", tone, &said));
+        items.push(Item::new(time, Place::Clients, topic, tone, &said));
     };
     add(*call, plain, format!("{mark}c{process} {} …", operation.asked()));
     let Some(ret) = ret else { return };

@@ -28,6 +28,7 @@ pub struct StepRecord {
 
 /// The variable with the names of a node's armed timers.
 pub const TIMERS: &str = "timers";
+pub const NO_TIMERS: &str = "none";
 
 fn is_empty(range: &Range<usize>) -> bool {
     range.is_empty()

@@ -16,15 +16,22 @@ pub struct Lineage {
     pub parent: Option<u64>,
 }
 
+impl Lineage {
+    /// The generator of the plan, such as `child of 7`.
+    pub fn origin(&self) -> String {
+        let parent = self.parent.map(|parent| format!(" of {parent}")).unwrap_or_default();
+        format!("{}{parent}", self.strategy)
+    }
+}
+
 impl fmt::Display for Lineage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let parent = self.parent.map(|parent| format!(" of {parent}")).unwrap_or_default();
-        write!(f, "run {} ({}{parent})", self.id, self.strategy)
+        write!(f, "run {}", self.id)
     }
 }
 
 impl Plan {
-    /// `seed 7`, or `run 9 (child of 7)`.
+    /// `seed 7`, or `run 9` if the search has changed the plan of that seed.
     pub fn name(&self) -> String {
         self.lineage.as_ref().map_or(format!("seed {}", self.seed), Lineage::to_string)
     }

@@ -446,20 +446,17 @@ impl Size {
 
 impl fmt::Display for Size {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Size { operations, faults, steps, nodes, clients, duration } = self;
+        let Size { operations, faults, steps, nodes, clients, duration: _ } = self;
         let s = |number: usize| if number == 1 { "" } else { "s" };
         let (events, kind) = if *steps > 0 { (*steps, "step") } else { (*faults, "fault") };
         let plural = s(usize::from(*nodes));
-        // The duration of a script is only a limit.
-        let time =
-            if *steps > 0 { String::new() } else { format!(", {} ms", duration.as_millis()) };
         // The baseline and the final reads are not counted, so there may be operations all the same.
         if (*operations, *clients) == (0, 0) {
-            return write!(f, "{events} {kind}{} and {nodes} node{plural}{time}", s(events));
+            return write!(f, "{events} {kind}{} and {nodes} node{plural}", s(events));
         }
         write!(
             f,
-            "{operations} operation{} and {events} {kind}{}, {clients} client{} and {nodes} node{plural}{time}",
+            "{operations} operation{} and {events} {kind}{}, {clients} client{} and {nodes} node{plural}",
             s(*operations),
             s(events),
             s(*clients),

@@ -45,7 +45,7 @@ impl fmt::Display for RunStatus {
                 write!(out, "{}", chaos_plan::quantities::count(*count, "fault"))
             }
             RunStatus::Awaiting(stage) => write!(out, "waiting for {}", stage.awaited()),
-            RunStatus::Drill => write!(out, "in the drill"),
+            RunStatus::Drill => write!(out, "killing a node again, after the recovery"),
             RunStatus::Commands => write!(out, "running commands"),
             RunStatus::Test(name) => write!(out, "in {name}"),
         }

@@ -57,6 +57,7 @@ impl Writer<'_> {
                     self.step(&act.without_value())?
                 ),
             };
+            lines.extend(self.comment(act).map(|comment| format!("{indent}# {comment}")));
             lines.push(format!("{indent}- {step}"));
         }
         if parts.len() < self.plan.script.len() {
@@ -121,6 +122,21 @@ impl Writer<'_> {
         }
         keys.extend(act.name().filter(|name| self.is_used(name)).map(|name| format!("as: {name}")));
         Some(format!("{kind}: {}", flow_mapping(&keys)))
+    }
+
+    /// For the steps that cannot be read without the reference.
+    fn comment(&self, act: &Act) -> Option<String> {
+        let name = act.name().filter(|name| self.is_used(name));
+        Some(match act {
+            Act::Inject { fault: Fault::Partition(_), on: Some(_), .. } => {
+                let name = name.map(|name| format!(" Later steps call it `{name}`."));
+                format!("Cut this node off.{}", name.unwrap_or_default())
+            }
+            Act::Await { condition: Condition::Leader, .. } => {
+                "Wait for such a leader. If there is none in time, that is no failure.".to_owned()
+            }
+            _ => format!("Later steps call this `{}`.", name?),
+        })
     }
 
     fn acts(&self) -> impl Iterator<Item = &Act> {

@@ -92,10 +92,15 @@ impl fmt::Display for Violation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(f, "{}", self.sentence)?;
         match &self.needed {
-            Some(needed) if self.states.is_empty() => writeln!(f, "  it needed {needed}")?,
+            Some(needed) if self.states.is_empty() => {
+                writeln!(f, "  its result requires the state {needed}")?
+            }
             Some(needed) => {
                 let possible = Possible(&self.states);
-                writeln!(f, "  it needed {needed}; possible was {possible}")?;
+                writeln!(
+                    f,
+                    "  its result requires the state {needed}, but the state was {possible}"
+                )?;
             }
             None => {}
         }

@@ -7,6 +7,13 @@
   const heads = [...table.tHead.rows[0].cells];
   const key = (row, column) => row.cells[column].dataset.by ?? row.cells[column].textContent;
 
+  // The URL keeps the order and the filters while the page reloads.
+  const view = new URLSearchParams(location.hash.includes('=') ? location.hash.slice(1) : '');
+  const remember = (changes) => {
+    for (const [key, value] of Object.entries(changes)) view.set(key, value);
+    history.replaceState(null, '', `#${view}`);
+  };
+
   const sort = (column, way) => {
     const numbers = rows.length > 0 && rows[0].cells[column].dataset.by !== undefined;
     const compare = numbers
@@ -24,7 +31,9 @@
     button.textContent = head.textContent;
     button.addEventListener('click', () => {
       const up = head.getAttribute('aria-sort') === 'ascending';
-      sort(column, up ? 'descending' : 'ascending');
+      const way = up ? 'descending' : 'ascending';
+      sort(column, way);
+      remember({ sort: column, way });
     });
     head.replaceChildren(button);
   });
@@ -59,10 +68,20 @@
       row.hidden = !(fits && row.textContent.toLowerCase().includes(words));
       if (!row.hidden) seen += 1;
     }
-    shown.textContent = `${seen} of ${rows.length} shown`;
+    const hint = words && 'partial' in table.dataset ? '; the other runs are only in runs.jsonl' : '';
+    shown.textContent = `${seen} of ${rows.length} shown${hint}`;
   };
-  verdict.addEventListener('change', filter);
-  search.addEventListener('input', filter);
+  const changed = () => {
+    filter();
+    remember({ verdict: verdict.value, words: search.value });
+  };
+  verdict.addEventListener('change', changed);
+  search.addEventListener('input', changed);
+  if (known.has(view.get('verdict'))) verdict.value = view.get('verdict');
+  search.value = view.get('words') ?? '';
+  if (/^\d$/.test(view.get('sort')) && view.get('sort') < heads.length) {
+    sort(Number(view.get('sort')), view.get('way') === 'descending' ? 'descending' : 'ascending');
+  }
   filter();
   table.parentElement.before(tools);
 }

@@ -11,7 +11,7 @@ mod tests;
 
 use crate::facts::{Payload, Recorded};
 use crate::faults::{http, links, reset};
-use chaos_node::{Nanos, NodeId};
+use chaos_node::{Nanos, NodeId, Target};
 use chaos_property::{
     Drop, Execution, FaultRecord, MessageRecord, Messages, Outage, OutageKind, Timeline,
 };
@@ -101,33 +101,36 @@ impl Capture {
         Some(capture)
     }
 
-    /// The packets as the timeline shows them, without mere acknowledgements.
-    pub fn messages(&self, execution: &Execution) -> Messages {
+    /// The packets as the timeline shows them, without mere acknowledgements. A Rust `target` describes its own messages.
+    pub fn messages(&self, execution: &Execution, target: Option<&dyn Target>) -> Messages {
         let (outages, mut seen) = (Timeline::of(execution).outages, FxHashSet::default());
         let mut sent = Vec::new();
         for packet in &self.packets {
             let transport = Transport::of(&packet.bytes);
             let size = packet.length.saturating_sub(transport.start);
-            let Some(mut text) = transport.describe(&packet.bytes, size) else { continue };
-            if packet.is_forged {
-                text.push_str(" (injected by a fault)");
-            } else if size > 0
-                && transport.position.is_some_and(|it| !seen.insert((packet.from, packet.to, it)))
-            {
-                text.push_str(" (retransmitted)");
-            }
-            sent.push(MessageRecord {
-                time: packet.sent,
-                from: packet.from,
-                to: packet.to,
-                size: size as u64,
-                arrived: packet.arrived.clone(),
-                dropped: packet.dropped(&execution.faults),
-                overtaken: false,
-                unheard: outages.iter().any(|outage| packet.arrives_in(outage)),
-                text: Some(text),
-                carries: Vec::new(),
-            });
+            let Some(text) = transport.describe(&packet.bytes, size) else { continue };
+            let frames =
+                target.and_then(|target| payload::frames(&packet.bytes[transport.start..], target));
+            let is_new = |position| seen.insert((packet.from, packet.to, position));
+            let remark = match packet.is_forged {
+                true => " (injected by a fault)",
+                false if size > 0 && !transport.position.is_none_or(is_new) => " (retransmitted)",
+                false => "",
+            };
+            sent.extend(frames.unwrap_or_else(|| vec![text]).into_iter().map(|text| {
+                MessageRecord {
+                    time: packet.sent,
+                    from: packet.from,
+                    to: packet.to,
+                    size: size as u64,
+                    arrived: packet.arrived.clone(),
+                    dropped: packet.dropped(&execution.faults),
+                    overtaken: false,
+                    unheard: outages.iter().any(|outage| packet.arrives_in(outage)),
+                    text: Some(text + remark),
+                    carries: Vec::new(),
+                }
+            }));
         }
         Messages { sent, left_out: self.left_out }
     }

@@ -1,6 +1,7 @@
 //! Finds the payload of a packet, and describes it in one line.
 
 use crate::quantities::count;
+use chaos_node::Target;
 use chaos_text::text::shortened;
 
 const ICMP: u8 = 1;
@@ -64,10 +65,36 @@ impl Transport {
     }
 }
 
-/// Text as it is, HTTP without its headers, and of binary data the strings in it.
+/// A structure of mostly small 32-bit integers, as C programs send it. A field of four letters stays text.
+fn numbers(payload: &[u8]) -> Option<String> {
+    let (fields @ [_, _, _, ..], []) = payload.as_chunks::<4>() else { return None };
+    let is_small = |field: &[u8; 4]| i16::try_from(i32::from_le_bytes(*field)).is_ok();
+    let field = |field: &[u8; 4]| match field.iter().all(u8::is_ascii_graphic) {
+        true => String::from_utf8_lossy(field).into_owned(),
+        false => i32::from_le_bytes(*field).to_string(),
+    };
+    (4 * fields.iter().filter(|field| is_small(field)).count() >= 3 * fields.len())
+        .then(|| format!("int32 {}", Vec::from_iter(fields.iter().map(field)).join(" ")))
+}
+
+/// The messages of a Rust node in a segment, if it consists of whole frames. Each has its length in front.
+pub(super) fn frames(mut payload: &[u8], target: &dyn Target) -> Option<Vec<String>> {
+    let mut all = Vec::new();
+    while let Some((length, rest)) = payload.split_first_chunk() {
+        let frame;
+        (frame, payload) = rest.split_at_checked(u32::from_le_bytes(*length) as usize)?;
+        all.push(shortened(&target.describe(frame)?, LONGEST).into_owned());
+    }
+    (payload.is_empty() && !all.is_empty()).then_some(all)
+}
+
+/// Text as it is, HTTP without its headers, and of other binary data the strings in it.
 fn readable(payload: &[u8], size: usize) -> String {
     /// Shorter strings occur in any binary data.
     const SHORTEST: usize = 6;
+    if let Some(numbers) = numbers(payload) {
+        return shortened(&numbers, LONGEST).into_owned();
+    }
     let text = String::from_utf8_lossy(payload);
     let is_binary =
         |c: char| c == char::REPLACEMENT_CHARACTER || (c.is_control() && !c.is_ascii_whitespace());

@@ -29,7 +29,7 @@ fn saved(packets: impl IntoIterator<Item = Packet>) -> Capture {
 }
 
 fn texts(capture: &Capture) -> Vec<String> {
-    capture.messages(&Recorded::default()).sent.into_iter().filter_map(|it| it.text).collect()
+    capture.messages(&Recorded::default(), None).sent.into_iter().filter_map(|it| it.text).collect()
 }
 
 #[test]
@@ -44,6 +44,7 @@ fn a_payload_is_shown_by_its_readable_parts() {
         ),
         (16, b"Q\0\0\0\x0eSELECT 1;\0", "SELECT 1; (15 bytes)"),
         (16, b"\x1b[2J\xff", "5 bytes"),
+        (16, b"\x01\0\0\0\xff\xff\xff\xff\0\x01\0\0key1", "int32 1 -1 256 key1"),
     ] {
         assert_eq!(texts(&saved([segment(flags, data)])).concat(), expected);
     }

@@ -9,7 +9,7 @@ use chaos_node::{
     Action, ConfigError, Context, Nanos, Node, NodeConfig, NodeId, Request, Rng, Target, Ticket,
     TimedRng, Timer,
 };
-use chaos_plan::facts::steps::TIMERS;
+use chaos_plan::facts::steps::{NO_TIMERS, TIMERS};
 use chaos_plan::faults::disk::DiskTrouble;
 use chaos_property::{Crash, NodeRecord};
 use std::cell::{Cell, RefCell};
@@ -354,7 +354,7 @@ impl Machine {
         let timers = Vec::from_iter(self.timers.keys().map(|timer| timer_name(*timer, target)));
         all.push((
             TIMERS.to_owned(),
-            if timers.is_empty() { "none".to_owned() } else { timers.join(" ") },
+            if timers.is_empty() { NO_TIMERS.to_owned() } else { timers.join(" ") },
         ));
         Some(all)
     }

@@ -86,7 +86,11 @@ impl StepRecorder {
             Action::Write { file, .. } | Action::Append { file, .. } => Io::Write(file.clone()),
             Action::Truncate { file, .. } => Io::Truncate(file.clone()),
             Action::Rename { from, to } => {
-                step.io.retain(|io| !matches!(io, Io::Write(file) if file == from));
+                for io in
+                    step.io.iter_mut().filter(|io| matches!(io, Io::Write(file) if file == from))
+                {
+                    *io = Io::Write(to.clone());
+                }
                 unsynced.retain(|file| file != from);
                 Io::Write(to.clone())
             }

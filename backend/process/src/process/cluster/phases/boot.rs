@@ -165,6 +165,7 @@ pub async fn probe(
         probed = Some(Err(why));
     }
     let (is_locked_out, is_unavailable) = (prober.is_locked_out(), prober.is_unavailable());
+    let has_served = prober.has_succeeded();
     transport.malformed.take().into_iter().for_each(|reason| cluster.inconclusive(reason));
     let served = match probed {
         Some(Ok(served)) => served,
@@ -184,7 +185,7 @@ pub async fn probe(
                 }
             }
             let why = failed.and_then(Result::err).unwrap_or_default();
-            return not_serving(cluster, &why, is_unavailable).map_or(Ok(None), Err);
+            return not_serving(cluster, &why, is_unavailable, has_served).map_or(Ok(None), Err);
         }
     };
     settle(cluster)?;
@@ -285,12 +286,18 @@ async fn await_service(cluster: &mut Cluster, group: &Group) -> Result<(), Strin
             "with `first_boot`, n{} starts only when the nodes before it serve: {why}",
             last.0 + 1
         );
-        not_serving(cluster, &why, false).unwrap_or(why)
+        not_serving(cluster, &why, false, false).unwrap_or(why)
     })
 }
 
-/// `is_unavailable` if the server says so itself, as one does that is still loading.
-fn not_serving(cluster: &mut Cluster, why: &str, is_unavailable: bool) -> Option<String> {
+/// `is_unavailable` if the server says so itself, as one does that is still loading. `has_served` if any request
+/// has succeeded.
+fn not_serving(
+    cluster: &mut Cluster,
+    why: &str,
+    is_unavailable: bool,
+    has_served: bool,
+) -> Option<String> {
     let (site, launcher) = (cluster.context.site.clone(), cluster.context.launcher.clone());
     let mut reason = launcher.not_serving(why, &symptoms(cluster, &site, NodeId(1)))?;
     if is_unavailable || slow_start::silent_node(cluster).is_some() {
@@ -308,12 +315,13 @@ fn not_serving(cluster: &mut Cluster, why: &str, is_unavailable: bool) -> Option
         Some((node, _, log)) => {
             format!("{node} ended before the cluster served{}", log_end(log.trim_end()))
         }
-        None if site
-            .spec
-            .target
-            .server
-            .as_ref()
-            .is_some_and(|server| !server.localhost.is_empty()) =>
+        None if !has_served
+            && site
+                .spec
+                .target
+                .server
+                .as_ref()
+                .is_some_and(|server| !server.localhost.is_empty()) =>
         {
             format!(
                 "{reason}. With `localhost`, clients come from an address such as 10.0.0.9, so the server must not trust only 127.0.0.1, as Redis does in protected mode"

@@ -196,6 +196,13 @@ impl<'a> Prober<'a> {
                 let last = self.transport.transcript.take().map(|(_, (request, response))| {
                     format!(" ({})", Exchange { event: 0, request, response })
                 });
+                let json = found.as_text().and_then(|text| serde_json::from_str(text).ok());
+                let hint = match json.and_then(|json| pointer_to(&json, &value.plain())) {
+                    Some(pointer) => format!(
+                        " The response has that value in a field, so add `value: {pointer}` to `client`"
+                    ),
+                    None => hint.to_owned(),
+                };
                 return Err(format!(
                     "{wrong} after `{}` of {value} was acknowledged: is the client right?{hint}{}",
                     probe.write,
@@ -382,4 +389,24 @@ fn on_own_key(read: &PlannedOperation, f: &str, value: Value) -> PlannedOperatio
 fn timeouts(attempt: Nanos) -> Timeouts {
     let least = Timeouts::DEFAULT;
     Timeouts { attempt: attempt.max(least.attempt), operation: (attempt * 3).max(least.operation) }
+}
+
+/// The JSON pointer of a field with this value.
+fn pointer_to(json: &serde_json::Value, value: &str) -> Option<String> {
+    let fields: Vec<(String, _)> = match json {
+        serde_json::Value::Object(fields) => fields
+            .iter()
+            .map(|(name, field)| (name.replace('~', "~0").replace('/', "~1"), field))
+            .collect(),
+        serde_json::Value::Array(items) => {
+            (0..).map(|index: usize| index.to_string()).zip(items).collect()
+        }
+        _ => return None,
+    };
+    fields.into_iter().find_map(|(name, field)| {
+        let is_value = field.as_str() == Some(value)
+            || field.as_i64().is_some_and(|number| number.to_string() == value);
+        let rest = if is_value { String::new() } else { pointer_to(field, value)? };
+        Some(format!("/{name}{rest}"))
+    })
 }
