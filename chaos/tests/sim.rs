@@ -84,7 +84,7 @@ fn a_failure_tells_its_story_and_its_seed_is_kept() {
     fs::write(folder.path().join("tests/kv.yaml"), kv).unwrap();
     let first = fails(folder.path(), None);
     assert!(first.contains("raft with kv violated linearizable: "), "{first}");
-    assert!(first.contains("shrunk to ") && first.contains("┃LEADER of term "), "{first}");
+    assert!(first.contains("shrunk to ") && first.contains("⇒ LEADER in term "), "{first}");
     let (_, replay) = first.split_once("\nCHAOS_SEED=").expect("a command to repeat it");
     let (seed, rest) = replay.split_once(' ').unwrap();
     assert!(rest.starts_with("cargo test a_workload_file_is_loaded -- --exact\n"), "{rest}");

@@ -9,13 +9,14 @@ use std::os::unix::fs::PermissionsExt;
 use std::process::{Command, Stdio};
 
 /// The files of a simulated run.
-const SIMULATED_FILES: [&str; 8] = [
+const SIMULATED_FILES: [&str; 9] = [
     "faults.jsonl",
     "history.jsonl",
     "messages.jsonl",
     "nodes",
     "plan.json",
     "report.html",
+    "steps.jsonl",
     "trace.jsonl",
     "verdict.json",
 ];
@@ -42,7 +43,10 @@ fn kept_runs_are_whole_and_can_be_replayed() {
     let home = Home::with(CALM);
     home.chaos(&["run", "w.yaml", "--seed", "7", "--keep", "--out", "out"]).code(0);
     let run = home.campaign("out").join("runs/7");
-    let expected: Vec<_> = SIMULATED_FILES.into_iter().filter(|f| *f != "messages.jsonl").collect();
+    let expected: Vec<_> = SIMULATED_FILES
+        .into_iter()
+        .filter(|f| !["messages.jsonl", "steps.jsonl"].contains(f))
+        .collect();
     assert_eq!(names(&run), expected, "only the simulator knows the messages");
     assert_eq!(names(&run.join("nodes")), ["n1", "n2", "n3"]);
     let run = run.display().to_string();

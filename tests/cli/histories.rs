@@ -417,3 +417,18 @@ fn a_result_that_is_not_checked_gets_a_note() {
     home.write("h", &mixed.replace(r#""put","key":"x","value":2"#, &steps.replace('1', "2")));
     assert!(home.chaos(&["check", "h"]).code(0).out.contains("the results of `get`"));
 }
+
+#[test]
+fn a_report_draws_the_counterexample_or_says_that_there_is_none() {
+    let home = Home::new();
+    for (last, code, is_drawn) in [(1, 1, true), (2, 0, false)] {
+        home.write("h.jsonl", &two_writes(last).replace("\"x\"", "\"<img>\""));
+        home.chaos(&["check", "h.jsonl", "--html", "h.html"]).code(code);
+        let page = std::fs::read_to_string(home.path().join("h.html")).unwrap();
+        assert_eq!(page.contains("id=\"counterexample\""), is_drawn, "{page}");
+        assert_eq!(page.contains("get &lt;img&gt; → 1"), is_drawn, "{page}");
+        assert!(!page.contains("<img>"), "{page}");
+    }
+    let ended = home.chaos(&["check", "h.jsonl", "h.jsonl", "--html", "h.html"]).code(64);
+    assert!(ended.err.contains("--html"), "{ended}");
+}

@@ -187,3 +187,35 @@ fn rules_that_cannot_be_sent_are_refused() {
         ended.code(64);
     }
 }
+
+#[test(slow, needs(Kernel, Python))]
+fn a_value_in_a_field_of_the_response_is_named() {
+    let home = Home::with(
+        "target:\n  run: python3 node.py\n  client: { http: { get: 'GET /${key}', put: 'PUT /${key}' } }\n\
+         nodes: 1\nfaults: []",
+    );
+    home.write(
+        "node.py",
+        r#"
+import json, os
+from http.server import BaseHTTPRequestHandler, HTTPServer
+values = {}
+class Handler(BaseHTTPRequestHandler):
+    def respond(self, status, body=b""):
+        self.send_response(status)
+        self.send_header("Content-Length", len(body))
+        self.end_headers()
+        self.wfile.write(body)
+    def do_GET(self):
+        body = json.dumps({"item": {"text": values.get(self.path)}}).encode()
+        self.respond(200 if self.path in values else 404, body)
+    def do_PUT(self):
+        values[self.path] = self.rfile.read(int(self.headers["Content-Length"])).decode()
+        self.respond(200)
+HTTPServer(("", int(os.environ["CHAOS_PORT"])), Handler).serve_forever()
+"#,
+    );
+    let ended = home.uncached("run w.yaml -n 1 --seed 1 --exact", &[]).code(2);
+    assert!(ended.words().contains("so add `value: /item/text` to `client`"), "{ended}");
+    assert!(!ended.out.contains("127.0.0.1"), "{ended}");
+}

@@ -72,6 +72,7 @@ mod shipped;
 mod shrink;
 mod situations;
 mod skips;
+mod stories;
 mod systems;
 mod test_command;
 mod time;

@@ -8,7 +8,7 @@ use std::os::unix::fs::PermissionsExt;
 fn a_folder_without_a_page_is_an_error() {
     let home = Home::with(CALM);
     let ended = home.chaos(&["open"]).code(64);
-    assert!(ended.err.contains("reports: No such file"), "{ended}");
+    assert!(ended.err.contains("reports: no such folder or report"), "{ended}");
     home.chaos(&["open", "w.yaml"]).code(64);
     let ended = home.chaos(&["open", "."]).code(64);
     assert!(ended.err.contains(".: no campaign or run in it has a page"), "{ended}");

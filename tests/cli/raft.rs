@@ -156,8 +156,9 @@ fn refusals_are_counted_and_wiped_nodes_lose_their_data() {
     let home = Home::with(
         "target: raft\nnodes: 1\nswarm: false\ntimeouts: { attempt: 50ms, operation: 50ms }\nfaults: [wipe: {}]\nchecks: [linearizable]",
     );
-    let ended =
-        home.chaos(&["run", "w.yaml", "--sim", "-n", "5", "--seed", "1", "--no-shrink"]).code(1);
+    let ended = home
+        .chaos(&["run", "w.yaml", "--sim", "-n", "5", "--seed", "1", "--no-shrink", "-v"])
+        .code(1);
     assert!(ended.out.contains(": timed out: no connection to a node\n"), "{ended}");
 }
 

@@ -102,8 +102,8 @@ fn nothing_outside_of_the_folder_is_served() {
 #[test]
 fn a_missing_folder_and_a_port_in_use_are_errors() {
     let home = Home::with(CALM);
-    let ended = home.chaos(&["serve"]).code(64);
-    assert!(ended.err.contains("reports: No such file"), "{ended}");
+    let ended = home.chaos(&["serve", "nowhere"]).code(64);
+    assert!(ended.err.contains("nowhere: no such folder"), "{ended}");
     let taken = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
     let port = taken.local_addr().expect("its number").port().to_string();
     let ended = home.chaos(&["serve", ".", "--port", &port]).code(69);

@@ -1,6 +1,7 @@
 //! Makes the packets and log lines of unmodified programs shorter to read.
 
 use crate::words::{Key, key, split};
+use chaos_plan::facts::capture::{NUMBERS, RETRANSMITTED};
 use rustc_hash::FxHashSet;
 use std::borrow::Cow;
 
@@ -10,6 +11,9 @@ const KIND_KEYS: [&str; 7] = ["kind", "type", "method", "op", "cmd", "msg", "mes
 const TIME_KEYS: [&str; 4] = ["ts", "time", "timestamp", "t"];
 const SEVERE: [&str; 8] =
     ["error", "warn", "fatal", "panic", "exception", "traceback", "fail", "critical"];
+
+/// Hexadecimal digits. No 64-bit number has as many.
+const LONG_ID: usize = 21;
 
 /// A text with JSON objects: what precedes them, and their keys and values. The end may be missing.
 struct Fields<'a> {
@@ -90,10 +94,43 @@ impl UsedFields {
 
     /// A message without the punctuation of JSON, and without unused fields.
     pub(crate) fn shorten<'a>(&self, message: &'a str) -> Cow<'a, str> {
-        let Some(fields) = Fields::of(message) else { return message.into() };
+        let Some(fields) = Fields::of(message) else { return without_lengths(message) };
         let kind = fields.kind();
         fields.text(&|name| self.0.contains(&key((kind, &name)))).into()
     }
+}
+
+/// `SET k 1; PING` of Redis's `*3 $3 SET $1 k $1 1 *1 $4 PING`.
+fn without_lengths(message: &str) -> Cow<'_, str> {
+    let is_length = |word: &str, sign| {
+        word.strip_prefix(sign).is_some_and(|digits: &str| digits.parse::<u32>().is_ok())
+    };
+    let first = message.split(' ').next().unwrap_or_default();
+    if !(is_length(first, '*') || is_length(first, '$')) || first == message {
+        return message.into();
+    }
+    let words = Vec::from_iter(message.split(' ').filter(|word| !is_length(word, '$')));
+    let commands = words.split(|word| is_length(word, '*')).filter(|words| !words.is_empty());
+    Vec::from_iter(commands.map(|words| words.join(" "))).join("; ").into()
+}
+
+/// Keeps only the end of each hash and of each long id.
+pub(crate) fn with_short_ids(text: &str) -> String {
+    let mut short = String::with_capacity(text.len());
+    for part in text.split_inclusive(|c: char| !c.is_ascii_hexdigit()) {
+        let digits = part.trim_end_matches(|c: char| !c.is_ascii_hexdigit()).len();
+        match digits >= LONG_ID {
+            true => short.extend(["…", &part[digits - 4..]]),
+            false => short += part,
+        }
+    }
+    short
+}
+
+/// A binary structure has no words. Its first field and its zeros tell its kinds apart.
+pub(crate) fn binary_shape(message: &str) -> Option<Key> {
+    let mut fields = message.strip_prefix(NUMBERS)?.split(' ');
+    Some(key((fields.next(), Vec::from_iter(fields.map(|field| field == "0")))))
 }
 
 /// `AppendEntries` of `t3 AppendEntries prev=7@2`, and `vote` of `{"kind": "vote", "term": 3}`.
@@ -101,6 +138,10 @@ pub fn message_kind(message: &str) -> Option<&str> {
     if let Some((_, kind)) = Fields::of(message).and_then(|fields| fields.kind()) {
         return Some(kind);
     }
+    if let Some(numbers) = message.strip_prefix(NUMBERS) {
+        return Some(&message[..NUMBERS.len() + numbers.find(' ').unwrap_or(numbers.len())]);
+    }
+    let message = message.strip_suffix(RETRANSMITTED).unwrap_or(message);
     let is_word = |word: &&str| {
         word.len() > 2
             && word.bytes().all(|byte| byte.is_ascii_alphabetic() || b"-_".contains(&byte))
@@ -135,7 +176,7 @@ pub(crate) fn is_severe(line: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::{UsedFields, message_kind, without_time};
+    use super::{UsedFields, message_kind, with_short_ids, without_time};
     use proptest::prelude::*;
     use proptest::test_runner::RngSeed;
 
@@ -162,9 +203,18 @@ mod tests {
         assert_eq!(shortened(&messages), expected);
         assert_eq!(messages.map(message_kind), [Some("vote"), Some("vote"), Some("append")]);
         assert_eq!(
-            ["t3 RequestVote last=4@2", "*1 $4 PING", "1 2"].map(message_kind),
-            [Some("RequestVote"), Some("PING"), None]
+            ["t3 RequestVote last=4@2", "*1 $4 PING", "1 2 (retransmitted)", "int32 7 0 1"]
+                .map(message_kind),
+            [Some("RequestVote"), Some("PING"), None, Some("int32 7")]
         );
+    }
+
+    #[test]
+    fn commands_of_redis_lose_their_lengths_and_ids_their_beginnings() {
+        let messages = ["*3 $3 SET $1 k $2 $x *1 $4 PING", "$-1", "*0", "costs $5"];
+        assert_eq!(shortened(&messages), ["SET k $x; PING", "$-1", "*0", "costs $5"]);
+        let text = "PSYNC 4fdbf82705d613fe39d162a4a2dd0eb152d2fee4, 18446744073709551615";
+        assert_eq!(with_short_ids(text), "PSYNC …fee4, 18446744073709551615");
     }
 
     #[test]
@@ -186,9 +236,10 @@ mod tests {
         #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
 
         #[test]
-        fn no_text_grows(text in r#"(\{"|":|"kind":"|[{}\[\],"\\é a]|10:11:12){0,16}"#) {
+        fn no_text_grows(text in r#"(\{"|":|"kind":"|[{}\[\],"\\é a*$]|10:11:12){0,16}"#) {
             prop_assert!(shortened(&[&text])[0].len() <= text.len());
             prop_assert!(without_time(&text).len() <= text.len());
+            prop_assert!(with_short_ids(&text.replace('a', "abcdef0123456")).len() <= 13 * text.len());
         }
     }
 }

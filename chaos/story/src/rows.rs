@@ -369,10 +369,10 @@ fn sends(graph: &Graph<'_>, steps: &[&Step<'_>]) -> String {
         let content = &group[0].content;
         // The row of its arrival has the whole text.
         let is_repeated = group.iter().any(|message| message.is_shown);
-        let is_routine = step.is_shown
-            && graph.source != Source::Observed
-            && step.has_acted()
-            && step.relevance < 0.85;
+        let has_own_words =
+            graph.source != Source::Observed || step.facts.iter().all(|fact| fact.is_printed);
+        let is_routine =
+            step.is_shown && has_own_words && step.has_acted() && step.relevance < 0.85;
         let is_short =
             content.text.len() > 34 && (is_repeated || is_routine || texts.len() >= MAX_MESSAGES);
         let text = if is_short { content.kind.clone() } else { clipped(&content.text, 100) };

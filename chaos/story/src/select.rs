@@ -13,6 +13,8 @@ pub const MAX_ROWS: usize = 60;
 const HEIGHT: usize = 1300;
 /// A step with a lower score gets no row, even if there is room.
 const MIN_SCORE: f32 = 0.55;
+/// The same for real programs. Few of their steps have known causes, so all scores are lower.
+const MIN_OBSERVED_SCORE: f32 = 0.35;
 /// Each step is worth this share of the better one with its shape.
 const REPETITION: f32 = 0.85;
 
@@ -38,9 +40,10 @@ pub(crate) fn rows(graph: &mut Graph<'_>, nodes: &[Node]) -> Vec<Row> {
 
 /// The best first.
 fn candidates(graph: &mut Graph<'_>) -> Vec<usize> {
+    let least = if graph.source == Source::Observed { MIN_OBSERVED_SCORE } else { MIN_SCORE };
     let ranked = |steps: &[Step<'_>]| {
         let mut all =
-            Vec::from_iter((0..steps.len()).rev().filter(|step| steps[*step].score > MIN_SCORE));
+            Vec::from_iter((0..steps.len()).rev().filter(|step| steps[*step].score > least));
         all.sort_by(|one, other| steps[*other].score.total_cmp(&steps[*one].score));
         all
     };

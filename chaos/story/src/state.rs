@@ -1,7 +1,7 @@
 //! Replays what each node reported into its state, and words each change.
 
 use crate::graph::{Change, Fact, Graph, Kind, Step};
-use crate::payload::{is_severe, without_time};
+use crate::payload::{is_severe, with_short_ids, without_time};
 use crate::words::{Key, Words, clipped, key};
 use crate::{Entry, Source};
 use chaos_check::story::{columns, words};
@@ -103,6 +103,12 @@ pub(crate) fn replay(graph: &mut Graph<'_>) {
                 Rc::make_mut(&mut states[node]).role = None;
                 memory.leases.retain(|(holder, _), _| *holder != node);
             }
+            // A real program may print its role many times.
+            let before = (states[node].role, states[node].term);
+            step.observed.retain(|seen| {
+                graph.source != Source::Observed
+                    || !matches!(**seen, Observation::Role { role, term } if (Some(role), term) == before)
+            });
             for observation in &step.observed {
                 Rc::make_mut(&mut states[node]).apply(observation);
             }
@@ -179,7 +185,7 @@ fn facts(graph: &Graph<'_>, step: &Step<'_>, node: usize, memory: &mut Memory) -
         fact.text = appends(graph, step, &appended, memory);
     }
     for line in &step.printed {
-        let text = clipped(&without_time(line), 220);
+        let text = clipped(&with_short_ids(&without_time(line)), 160);
         let (kind, weight) =
             (Words::of(&text, None).shape, if is_severe(line) { 2.5 } else { 1.2 });
         facts.push(Fact { topic: "log line".to_owned(), kind, text, is_printed: true, weight });

@@ -4,13 +4,13 @@ use crate::Source;
 use crate::graph::{
     Call, Content, Delivery, Focus, Graph, Kind, MILLISECOND, Message, NodeHistory, Step,
 };
-use crate::payload::{UsedFields, message_kind};
+use crate::payload::{UsedFields, binary_shape, message_kind, with_short_ids};
 use crate::words::clipped;
 use chaos_check::check::Violation;
 use chaos_check::story::{self, Run};
 use chaos_client::Completion;
 use chaos_node::{Nanos, NodeId, Observation, OperationId, Reply};
-use chaos_plan::facts::capture::is_handshake;
+use chaos_plan::facts::capture::{CLOSING, is_handshake};
 use chaos_plan::facts::log_times;
 use chaos_plan::facts::notes::{BASELINE, LOGGED, Note};
 use chaos_plan::facts::steps::Trigger;
@@ -22,6 +22,7 @@ use std::rc::Rc;
 
 /// The log lines of one step. Further ones begin another.
 const MAX_LINES: usize = 3;
+const MAX_REPLY_DELAY: Nanos = Nanos::from_millis(20);
 
 pub(crate) fn graph<'a>(run: Run<'a>, violation: &'a Violation) -> Graph<'a> {
     let execution = run.execution;
@@ -89,8 +90,11 @@ fn messages<'a>(graph: &Graph<'a>) -> Vec<Message<'a>> {
         let content = contents.entry((text, record.size)).or_insert_with(|| {
             let size = format!("{} bytes", record.size);
             let (kind, text) = (text.and_then(message_kind), used.shorten(text.unwrap_or(&size)));
+            let text = with_short_ids(&text);
             let kind = clipped(kind.unwrap_or("packet"), 30);
-            Rc::new(Content { words: graph.words(&text), text: clipped(&text, 240), kind })
+            let mut words = graph.words(&text);
+            words.shape = binary_shape(&text).unwrap_or(words.shape);
+            Rc::new(Content { words, text: clipped(&text, 240), kind })
         });
         let content = content.clone();
         let mut message = Message { record, content, origin: 0, is_novel: false, is_shown: false };
@@ -166,7 +170,9 @@ fn events<'a>(graph: &Graph<'a>) -> Vec<(Nanos, NodeId, Event<'a>)> {
     }
     let is_wanted = |message: &(usize, &Message<'_>)| {
         let record = message.1.record;
-        !is_handshake(record) && has_node(graph, record.from)
+        !is_handshake(record)
+            && record.text.as_deref() != Some(CLOSING)
+            && has_node(graph, record.from)
     };
     let pauses =
         Vec::from_iter(graph.outages.iter().filter(|outage| outage.kind == OutageKind::Paused));
@@ -210,6 +216,16 @@ pub(crate) fn window(graph: &Graph<'_>) -> Nanos {
     if graph.source == Source::Observed { MILLISECOND } else { Nanos::ZERO }
 }
 
+/// Whether a message is the first of a real program's step, and goes to the sender of the step's packet. An fsync
+/// often delays such a reply.
+fn is_reply(graph: &Graph<'_>, step: &Step<'_>, message: usize) -> bool {
+    let record = graph.messages[message].record;
+    graph.source == Source::Observed
+        && step.sent.is_empty()
+        && record.time.saturating_sub(step.time) <= MAX_REPLY_DELAY
+        && step.received.iter().any(|own| graph.messages[own.message].record.from == record.to)
+}
+
 fn inferred<'a>(graph: &Graph<'a>) -> Vec<Step<'a>> {
     let (mut steps, mut open) = (Vec::<Step<'a>>::new(), vec![None; graph.nodes.len()]);
     for (time, node, event) in events(graph) {
@@ -218,6 +234,7 @@ fn inferred<'a>(graph: &Graph<'a>) -> Vec<Step<'a>> {
             Event::Restart | Event::Call => false,
             Event::Arrival(_) => time == steps[step].time,
             Event::Printed(_) if steps[step].printed.len() == MAX_LINES => false,
+            Event::Sent(message) if is_reply(graph, &steps[step], *message) => true,
             _ => time.saturating_sub(steps[step].time) <= window(graph),
         });
         if !continues {

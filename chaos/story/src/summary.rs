@@ -3,7 +3,7 @@
 use crate::graph::{Graph, Kind, Message};
 use crate::rows::{fit, lanes, styled};
 use crate::words::clipped;
-use crate::{Emphasis, Hidden, Line, Node, Row, RowKind, Status, Style};
+use crate::{Emphasis, Hidden, Line, Node, Row, RowKind, Source, Status, Style};
 use chaos_check::story::Outcome;
 use chaos_check::story::words::{self, at, count, span};
 use chaos_node::NodeId;
@@ -121,6 +121,9 @@ pub(crate) fn nodes(graph: &Graph<'_>) -> Vec<Node> {
             Status::Paused => "paused".to_owned(),
             Status::Down => "down".to_owned(),
         };
+        // A real program need not print that it has lost its role.
+        let is_old = graph.source == Source::Observed && matches!(lane.status, Status::Up(Some(_)));
+        let role = if is_old { format!("last reported as {role}") } else { role };
         let mut own = own.clone();
         own.retain(|(name, _)| graph.is_in_focus(name) != Some(false));
         // What concerns the violation comes first, and then what differs between nodes.

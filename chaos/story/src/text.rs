@@ -44,7 +44,7 @@ pub fn lines(story: &Story<'_>) -> Vec<String> {
 }
 
 /// Says how little a row of [`Source::Observed`] claims.
-pub const INFERRED: &str = "A row joins a packet with what its node printed and sent in the next millisecond. The packet need not be the cause.";
+pub const INFERRED: &str = "A row joins a packet with what its node printed and sent right afterwards. The packet need not be the cause.";
 
 /// The lines of a row's input, of its effect and of its state.
 pub fn cells(row: &Row) -> [Vec<String>; 3] {

@@ -313,6 +313,12 @@ pub trait Client {
         false
     }
 
+    /// The node that it is connected to, if the node that chaos asked has only named that one.
+    #[doc(hidden)]
+    fn server(&self) -> Option<NodeId> {
+        None
+    }
+
     /// The HTTP status that decided the last call, if one did.
     fn http_status(&self) -> Option<u16> {
         None

@@ -147,7 +147,7 @@ mod tests {
             ),
             ("exit code 1 to `put`: WARN a ⏎ … ⏎ Error: b", "exit code 1 to `put`: … Error: b"),
             ("no answer from n3", "no answer from a node"),
-            (&"a ".repeat(30), &("a ".repeat(24) + "…")),
+            (&"a ".repeat(50), &("a ".repeat(40) + "…")),
         ] {
             assert_eq!(super::general(reason, &chaos::plan::Names::default()), general);
         }

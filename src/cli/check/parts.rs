@@ -159,6 +159,7 @@ mod tests {
             initial: None,
             renames: Renames::default(),
             limit: std::time::Duration::MAX,
+            drawing: None,
         };
         for (end, expected) in [("ok", ExitCode::Valid), ("fail", ExitCode::Unknown)] {
             let mut file = tempfile::NamedTempFile::new().unwrap();

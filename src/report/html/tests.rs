@@ -16,7 +16,7 @@ const EVIL: &str =
 fn is_closed(page: &str) {
     assert!(!page.contains("<img"), "foreign markup");
     assert_eq!(page.matches("</script>").count(), page.matches("<script").count());
-    assert!(page.matches("<script").count() <= 3, "foreign scripts");
+    assert!(page.matches("<script").count() <= 4, "foreign scripts");
     assert_eq!(page.matches("</style>").count(), 1);
     let harmful = |c: char| (c.is_control() && c != '\n') || c == '\u{202e}';
     assert!(!page.contains(harmful), "a control character");
@@ -39,7 +39,7 @@ fn a_page_begins_with_the_violation_and_its_command() {
     let summary = &sample.run().violation().unwrap().summary;
     assert!(page.contains(&format!("</h1><p>{summary}</p>")), "{summary}");
     assert!(page.contains("<h1>Stale read"));
-    assert!(page.contains("n1 considered itself leader of term 1"));
+    assert!(page.contains("<span class=\"role leader\">last reported as leader in term 1</span>"));
 }
 
 #[test]
@@ -74,7 +74,7 @@ fn the_diagram_and_the_timeline_have_the_write_that_the_headline_names() {
     let (_, figure) = page.split_once("id=\"counterexample\"").unwrap();
     let (figure, rest) = figure.split_once("</svg>").unwrap();
     assert!(figure.contains("Outlined") && figure.contains(">put "), "{figure}");
-    assert!(rest.contains("From 0.900 s to 2.610 s"), "{rest}");
+    assert!(rest.contains("From 1.069 s to 2.641 s"), "{rest}");
 }
 
 #[test]

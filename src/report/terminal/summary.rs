@@ -643,15 +643,21 @@ mod tests {
         parts
     }
 
+    fn statistics(end: &CampaignEnd) -> String {
+        let mut text = String::new();
+        super::statistics(&mut text, end, super::Detail::Log);
+        text
+    }
+
     #[test]
     fn marks_that_no_run_reached_are_named_after_many_runs() {
         let mut end = sample::campaign();
-        let said = |end: &CampaignEnd| summary(end, super::Detail::Log, Paint::new(false));
+        let said = |end: &CampaignEnd| statistics(end);
         assert!(!said(&end).contains("never reached"), "eight runs say little");
         let run = sample::runs(&end)[0].clone();
         (100..200).for_each(|seed| end.runs.add(&RunRecord { seed, ..run.clone() }));
         let text = said(&end);
-        assert!(text.contains("\nnever reached in 108 runs: quorum-lost\n"), "{text}");
+        assert!(text.contains("never reached in 108 runs: quorum-lost\n"), "{text}");
         end.start.workloads[0].faults.clear();
         assert!(!said(&end).contains("never reached"), "no fault, no rare path");
     }
@@ -662,8 +668,9 @@ mod tests {
         let mut run = sample::runs(&end)[0].clone();
         run.indeterminate.insert("no answer from a node".to_owned(), 900_000);
         let is_explained = |end: &CampaignEnd| {
-            let text = summary(end, super::Detail::Log, Paint::new(false));
-            text.lines().any(|it| it.starts_with("info ") && it.ends_with("no answer from a node"))
+            statistics(end)
+                .lines()
+                .any(|it| it.starts_with("info ") && it.ends_with("no answer from a node"))
         };
         end.runs.add(&run);
         assert!(!is_explained(&end));
@@ -679,6 +686,9 @@ mod tests {
             super::Diagnostic::SituationsLeft { tried: 3, total: 9, runs: 4, examples: Vec::new() };
         let workload = end.start.workloads[0].name.clone();
         end.remarks.insert(crate::record::Remark { workload, diagnostic });
+        let text = summary(&end, super::Detail::Screen, Paint::new(false));
+        assert!(!text.contains("situations"), "a failed campaign has no statistics: {text}");
+        sample::edit(&mut end, |runs| runs.retain(|run| run.status == super::Status::Valid));
         for (runs, rest) in
             [(Some(8), "`-n auto` tries the rest in"), (None, "the rest would have taken")]
         {

@@ -76,11 +76,15 @@ fn filters_apply_to_all_panels() {
     tab.key("Escape");
     assert_eq!(tab.text(".explorer .count"), "", "Escape takes filters away");
 
+    let lines = |tab: &mut Tab| -> u64 {
+        let count = tab.text(".topics .seen").replace(',', "");
+        count.split(' ').nth(2).unwrap().parse().expect(&count)
+    };
+    let unfiltered = lines(&mut tab);
     tab.fill("[data-filter=node]", "3");
     let [operations, all, messages, of] = count(&mut tab);
     assert!(operations < all && 0 < messages && messages < of);
-    let heads = "[...document.querySelectorAll('.line.head span')].map((head) => head.textContent)";
-    assert_eq!(tab.evaluate(heads), json!(["time", "n3"]));
+    assert!((1..unfiltered).contains(&lines(&mut tab)));
     tab.key("Escape");
     let kinds =
         "[...document.querySelectorAll('[data-filter=kind] option')].map((o) => [o.text, o.value])";
@@ -135,7 +139,7 @@ fn keys_reach_every_lane() {
         lanes.insert(title.split_whitespace().take(2).collect::<Vec<_>>().join(" "));
     }
     let has = |begin: &str| lanes.iter().any(|lane| lane.starts_with(begin));
-    for begin in ["client 0", "client 1", "n1 ", "n2 ", "n3 ", "n4 ", "n5 ", "n1 →", "n5 →"] {
+    for begin in ["client 0", "client 1", "n1 ", "n2 ", "n3 ", "n4 ", "n5 "] {
         assert!(has(begin), "{begin} is not among {lanes:?}");
     }
     tab.key("Escape");

@@ -4,6 +4,7 @@ mod browser;
 mod campaign;
 mod explorer;
 mod sound;
+mod story;
 mod tab;
 
 use crate::cli_support::{Home, names, repository};

@@ -2,6 +2,8 @@
 (() => {
   const parse = (colour) => {
     const numbers = (colour.match(/[\d.]+/g) ?? [0, 0, 0, 0]).map(Number);
+    // A mixed colour has channels from 0 to 1.
+    if (colour.startsWith('color(srgb')) for (const at of [0, 1, 2]) numbers[at] *= 255;
     return numbers.length === 3 ? [...numbers, 1] : numbers;
   };
   const ground = (element) => {

@@ -63,10 +63,11 @@ fn the_violation_is_visible_without_scrolling() {
     let found = is_sound(&mut tab);
     let end = found["headline"].as_f64().expect("a headline");
     assert!(end > 0.0 && end < 400.0, "the sentence ends at {end}");
-    let drawn = tab
-        .evaluate("document.querySelector('#counterexample svg').getBoundingClientRect().bottom");
-    let drawn = drawn.as_f64().expect("a counterexample");
-    assert!(drawn > 0.0 && drawn <= 800.0, "the counterexample ends at {drawn}");
+    tab.resize(1400, 1600);
+    let first = tab.place("#story .row.step");
+    assert!(first[1] < 400.0, "the story begins at {first:?}");
+    let [_, top, _, height] = tab.place("#story");
+    assert!(top + height <= 1700.0, "the story ends at {}", top + height);
 }
 
 #[test(slow, needs(Browser))]
@@ -81,7 +82,7 @@ fn pages_are_useful_without_scripts() {
         copy
     };
     tab.open_file(&plain(&run.join("report.html")));
-    let visible = "['header .command', '#counterexample svg', '#operations table', '#nodes details'] \
+    let visible = "['.command', '#story .row.anchor', '#counterexample svg', '#operations table', '#nodes details'] \
                    .every((part) => document.querySelector(part).checkVisibility())";
     assert_eq!(tab.evaluate(visible), true);
     tab.open_file(&plain(index));
@@ -122,17 +123,29 @@ fn texts_of_nodes_clients_and_files_are_not_markup() {
     let messages = saved.execution.messages.as_mut().expect("messages");
     messages.sent.iter_mut().filter_map(|message| message.text.as_mut()).for_each(evil);
     saved.execution.nodes.iter_mut().for_each(|node| evil(&mut node.stderr));
+    for step in &mut saved.execution.facts.steps {
+        for (name, value) in &mut step.changed {
+            evil(name);
+            value.iter_mut().for_each(evil);
+        }
+    }
     let page = home.path().join("evil.html");
     fs::write(&page, html::run_page(&saved.run())).expect("room for a page");
     tab.open_file(&page);
     is_sound(&mut tab);
+    tab.evaluate(
+        "document.querySelectorAll('#story button[data-fold]').forEach((fold) => fold.click())",
+    );
+    assert!(tab.text("#story .unfolded").contains("<img src=x"), "a fold has it as text");
     // Also what scripts draw and describe: an item of every lane.
     tab.evaluate("document.querySelectorAll('.panel')[1].focus()");
+    let mut details = String::new();
     for _ in 0..20 {
         tab.key("ArrowDown");
         tab.key("ArrowRight");
+        details += &tab.text("#details");
     }
-    assert!(tab.text("#details").contains("<img src=x"), "it is there as text");
+    assert!(details.contains("<img src=x"), "it is there as text");
     assert_eq!(tab.evaluate("[window.evil, document.images.length]"), serde_json::json!([null, 0]));
     tab.is_silent();
 }

@@ -433,12 +433,15 @@ impl Size {
         let parts = plan.folded_round();
         let is_loop = parts.iter().map(|part| part.len()).sum::<usize>() < plan.script.len();
         let plan = if is_loop { &Plan { script: parts.concat(), ..plan.clone() } } else { plan };
+        // An idle client may have to stay, because the others' random choices depend on their numbers.
+        let busy = plan.clients.iter().filter(|client| !client.operations.is_empty()).count();
+        let has_steps = !plan.script.is_empty();
         Size {
             operations: plan.operations().count() + plan.submitted(),
             faults: plan.all_faults().count() + plan.drill.len() + plan.tour.len(),
             steps: parts.len() + usize::from(is_loop),
             nodes: plan.nodes,
-            clients: plan.clients.len(),
+            clients: if has_steps || busy == 0 { plan.clients.len() } else { busy },
             duration: plan.duration,
         }
     }

@@ -29,6 +29,8 @@ pub(super) struct Client<'a> {
     pub(super) has_failed: bool,
     /// The last node that left its program without an outcome, and until when it begins its operations elsewhere.
     shunned: Option<(NodeId, Nanos)>,
+    /// The node that the history names for its present operation, instead of the one that was asked.
+    pub(super) served_by: Option<NodeId>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -53,6 +55,7 @@ impl<'a> Client<'a> {
             succeeded: None,
             has_failed: false,
             shunned: None,
+            served_by: None,
         }
     }
 
@@ -271,8 +274,9 @@ impl<'a> Driver<'a> {
         let client = &mut self.clients[index];
         let follow_up = client.follow_up.take();
         let op = &follow_up.as_ref().unwrap_or_else(|| &client.operations[client.next]).op;
+        let served = client.served_by.take().map(|node| Completion { node, ..done.clone() });
         if is_recording {
-            self.recorder.completed(self.now, index as u64, op, done);
+            self.recorder.completed(self.now, index as u64, op, served.as_ref().unwrap_or(done));
         }
         if let Some(script) = &mut self.script
             && done.kind == EventType::Ok

@@ -65,6 +65,8 @@ pub enum Event<'a> {
     Attempt { client: usize, attempt: Attempt },
     /// The HTTP status of the attempt that follows.
     Status { client: usize, status: u16 },
+    /// The attempt that follows has succeeded at another node than the one that was asked.
+    ServedBy { client: usize, node: NodeId },
     /// A node reported something. `is_current` is false if it was killed since. `time` is when it happened, if that is
     /// known and may be earlier than now.
     Observed { node: NodeId, time: Option<Nanos>, observation: &'a Observation, is_current: bool },
@@ -383,6 +385,11 @@ impl<'a> Driver<'a> {
                 self.response.status = Some(status);
             }
             Event::Status { .. } => {}
+            Event::ServedBy { client, node } => {
+                if let Some(client) = self.clients.get_mut(client) {
+                    client.served_by = Some(node);
+                }
+            }
             Event::Observed { node, time, observation, is_current } => {
                 if is_current {
                     self.observed(node, observation);

@@ -39,13 +39,20 @@ const SIMPLIFY: &[Pass] = &[
 ];
 
 /// If a workload's script itself is violated, its steps and its nodes are the promise, and must stay.
-const KEEP_STEPS: &[Pass] =
-    &[("steps", steps::end), ("operations", operations::remove), ("clients", operations::simplify)];
+const KEEP_STEPS: (&[Pass], &[Pass]) = (
+    &[("steps", steps::end), ("operations", operations::remove)],
+    &[("clients", operations::simplify)],
+);
 
 /// The attempts of each candidate, and the maximum number of pieces of a list, while large parts are removed.
 const COARSE: [(usize, usize); 5] = [(1, 16), (4, 16), (16, 16), (4, 64), (16, 64)];
 /// The attempts in the later rounds. A minimal case passes in all of them without any one of its parts.
 const FINE: [usize; 5] = [1, 4, 16, 64, 256];
+/// The maximum of a round's attempts times the parts of the case. So a large case gets fewer rounds: what is left of it
+/// usually fills a buffer or reaches a threshold, which no schedule changes.
+const MAX_ROUND: usize = 2048;
+/// The attempts of a candidate that is simpler but no smaller. There are many of them, and they gain least.
+const MAX_SIMPLIFYING: usize = 16;
 
 /// Returns whether the result is minimal.
 pub(super) fn run(shrinker: &mut Shrinker<'_>, keeps_steps: bool) -> bool {
@@ -83,10 +90,20 @@ fn reduce(shrinker: &mut Shrinker<'_>, keeps_steps: bool) {
             && run_once(shrinker, REMOVE)
         {}
     }
-    let passes = if keeps_steps { KEEP_STEPS } else { &[REMOVE, SIMPLIFY].concat() };
+    let (removing, simplifying) = if keeps_steps { KEEP_STEPS } else { (REMOVE, SIMPLIFY) };
+    shrinker.pieces = usize::MAX;
     for attempts in FINE {
-        (shrinker.attempts, shrinker.pieces) = (attempts, usize::MAX);
-        while run_once(shrinker, passes) {}
+        let Size { steps, faults, operations, .. } = Size::of(&shrinker.plan);
+        if attempts > 1 && attempts * (steps + faults + operations) > MAX_ROUND {
+            break;
+        }
+        let mut is_smaller = true;
+        while is_smaller {
+            shrinker.attempts = attempts;
+            is_smaller = run_once(shrinker, removing);
+            shrinker.attempts = attempts.min(MAX_SIMPLIFYING);
+            is_smaller |= run_once(shrinker, simplifying);
+        }
     }
 }
 

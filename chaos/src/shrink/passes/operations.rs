@@ -71,7 +71,9 @@ fn no_idle_clients(plan: &Plan) -> Vec<Plan> {
 /// One client takes over the operations of all, or of one other client.
 fn merged(plan: &Plan) -> Vec<Plan> {
     let count = plan.clients.len();
+    let is_busy = |client: usize| !plan.clients[client].operations.is_empty();
     let pairs = (0..count).flat_map(|one| (one + 1..count).map(move |other| (one, other)));
+    let pairs = pairs.filter(|(one, other)| is_busy(*one) && is_busy(*other));
     let all = (count > 2).then(|| {
         let operations = flat(plan).into_iter().map(|(_, operation)| operation).collect();
         Plan { clients: vec![ClientPlan { operations }], ..plan.clone() }

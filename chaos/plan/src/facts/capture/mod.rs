@@ -16,11 +16,14 @@ use chaos_property::{
     Drop, Execution, FaultRecord, MessageRecord, Messages, Outage, OutageKind, Timeline,
 };
 use payload::Transport;
+pub use payload::{CLOSING, NUMBERS};
 use rustc_hash::FxHashSet;
 use serde::{Deserialize, Serialize};
 
 /// The bytes that are kept of a packet. `struct chaos_packet` in `backend/kernel/chaos.h` has as many.
 pub const SNAP_LENGTH: usize = 576;
+/// How the description of a segment ends that was sent before.
+pub const RETRANSMITTED: &str = " (retransmitted)";
 /// The memory of one capture.
 const MOST_BYTES: usize = 8 << 20;
 
@@ -114,7 +117,7 @@ impl Capture {
             let is_new = |position| seen.insert((packet.from, packet.to, position));
             let remark = match packet.is_forged {
                 true => " (injected by a fault)",
-                false if size > 0 && !transport.position.is_none_or(is_new) => " (retransmitted)",
+                false if size > 0 && !transport.position.is_none_or(is_new) => RETRANSMITTED,
                 false => "",
             };
             sent.extend(frames.unwrap_or_else(|| vec![text]).into_iter().map(|text| {

@@ -17,7 +17,9 @@ const ACK: u8 = 16;
 pub(super) const HANDSHAKE: [&str; 3] = [OPENING, ACCEPTING, CLOSING];
 const OPENING: &str = "SYN";
 const ACCEPTING: &str = "SYN-ACK";
-const CLOSING: &str = "FIN";
+pub const CLOSING: &str = "FIN";
+/// How the description of a structure of integers begins.
+pub const NUMBERS: &str = "int32 ";
 /// The characters of a description.
 const LONGEST: usize = 200;
 
@@ -65,16 +67,19 @@ impl Transport {
     }
 }
 
-/// A structure of mostly small 32-bit integers, as C programs send it. A field of four letters stays text.
+/// A structure of mostly small 32-bit integers, as C programs send it. A field of three or four letters stays text.
 fn numbers(payload: &[u8]) -> Option<String> {
     let (fields @ [_, _, _, ..], []) = payload.as_chunks::<4>() else { return None };
     let is_small = |field: &[u8; 4]| i16::try_from(i32::from_le_bytes(*field)).is_ok();
-    let field = |field: &[u8; 4]| match field.iter().all(u8::is_ascii_graphic) {
-        true => String::from_utf8_lossy(field).into_owned(),
-        false => i32::from_le_bytes(*field).to_string(),
+    let field = |field: &[u8; 4]| {
+        let text = field.strip_suffix(&[0]).unwrap_or(field);
+        match text.iter().all(u8::is_ascii_graphic) {
+            true => String::from_utf8_lossy(text).into_owned(),
+            false => i32::from_le_bytes(*field).to_string(),
+        }
     };
     (4 * fields.iter().filter(|field| is_small(field)).count() >= 3 * fields.len())
-        .then(|| format!("int32 {}", Vec::from_iter(fields.iter().map(field)).join(" ")))
+        .then(|| format!("{NUMBERS}{}", Vec::from_iter(fields.iter().map(field)).join(" ")))
 }
 
 /// The messages of a Rust node in a segment, if it consists of whole frames. Each has its length in front.

@@ -15,8 +15,8 @@ const LONGEST_TEXT: usize = 200;
 pub(super) struct MessageRecorder {
     messages: Messages,
     /// The position and the bytes of each message under way, by receiver, sender and time of arrival. A busy node
-    /// receives it later.
-    due: BTreeMap<(NodeId, NodeId, Nanos, usize), Vec<u8>>,
+    /// receives it later. The last number tells a duplicate from its original.
+    due: BTreeMap<(NodeId, NodeId, Nanos, usize, usize), Vec<u8>>,
 }
 
 impl MessageRecorder {
@@ -36,13 +36,13 @@ impl MessageRecorder {
             self.messages.left_out += 1;
             return;
         }
-        let (arrived, dropped) = match fate {
+        let (arrived, dropped): (Vec<_>, _) = match fate {
             Fate::Deliver { at, copy } => ([Some(at), copy].into_iter().flatten().collect(), None),
             Fate::Drop(Cause::Base) => (Vec::new(), Some(Drop::Loss)),
             Fate::Drop(Cause::Fault(fault)) => (Vec::new(), Some(Drop::Fault(fault))),
         };
-        for at in &arrived {
-            self.due.insert((to, from, *at, self.messages.sent.len()), message.to_vec());
+        for (copy, at) in arrived.iter().enumerate() {
+            self.due.insert((to, from, *at, self.messages.sent.len(), copy), message.to_vec());
         }
         let (size, text) = (message.len() as u64, target.describe(message).map(cut));
         let (overtaken, unheard) = (false, false);
@@ -71,8 +71,9 @@ impl MessageRecorder {
         message: &[u8],
         heard: bool,
     ) -> Option<usize> {
-        let mut due = self.due.range((to, from, Nanos::ZERO, 0)..=(to, from, now, usize::MAX));
-        let key @ (.., position) = *due.find(|(_, bytes)| *bytes == message)?.0;
+        let mut due =
+            self.due.range((to, from, Nanos::ZERO, 0, 0)..=(to, from, now, usize::MAX, 0));
+        let key @ (.., position, _) = *due.find(|(_, bytes)| *bytes == message)?.0;
         self.due.remove(&key);
         self.messages.sent[position].unheard = !heard;
         Some(position)
@@ -80,8 +81,8 @@ impl MessageRecorder {
 
     /// The messages that waited for a busy node are lost with it.
     pub(super) fn died(&mut self, now: Nanos, node: NodeId) {
-        let held = self.due.extract_if(.., |(to, _, at, _), _| *to == node && *at < now);
-        for ((.., position), _) in held {
+        let held = self.due.extract_if(.., |(to, _, at, ..), _| *to == node && *at < now);
+        for ((.., position, _), _) in held {
             self.messages.sent[position].unheard = true;
         }
     }

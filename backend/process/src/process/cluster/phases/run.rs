@@ -303,6 +303,9 @@ impl Run<'_, '_> {
                     if let Some(status) = transport.status.take() {
                         self.pass(Event::Status { client, status })?;
                     }
+                    if let Some(node) = transport.served_by.take() {
+                        self.pass(Event::ServedBy { client, node })?;
+                    }
                     self.transports[client] = Some(transport);
                     self.pass(attempt.map_or(Event::Alarm(Alarm::Client(client)), |attempt| Event::Attempt { client, attempt }))?;
                 }

@@ -35,6 +35,8 @@ pub(super) struct Transport {
     pub(super) status: Option<u16>,
     /// See [`chaos_system::Client::may_be_truncated`].
     pub(super) may_be_truncated: bool,
+    /// See [`chaos_system::Client::server`]. It is set only by a success.
+    pub(super) served_by: Option<NodeId>,
     /// The [changes](crate::process::cluster::nodes::Nodes::changes) of nodes before the last attempt.
     pub(super) node_changes: u64,
     pub(super) refusal: Option<Sample>,
@@ -57,6 +59,7 @@ impl Transport {
             transcript: None,
             status: None,
             may_be_truncated: false,
+            served_by: None,
             node_changes: 0,
             refusal: None,
         }
@@ -123,7 +126,7 @@ impl Transport {
         until: Nanos,
     ) -> Attempt {
         let (site, launcher) = (self.site.clone(), self.launcher.clone());
-        (self.refusal, self.may_be_truncated) = (None, false);
+        (self.refusal, self.may_be_truncated, self.served_by) = (None, false, None);
         let limit = Instant::now() + Duration::from(until.saturating_sub(site.arena.now()));
         let key = if self.program.is_some() { ALL_NODES } else { node.0.into() };
         let mut link = match self.links[key].take() {
@@ -165,6 +168,9 @@ impl Transport {
             keeps &= client.is_reusable();
             self.status = client.http_status();
             self.may_be_truncated = client.may_be_truncated();
+            if matches!(attempt, Attempt::Answered(Reply::Ok(_))) {
+                self.served_by = client.server();
+            }
         }
         self.transcript = link.transcript().map(|transcript| (node, transcript));
         self.links[key] = keeps.then_some(link);
