@@ -441,7 +441,7 @@ impl Size {
             faults: plan.all_faults().count() + plan.drill.len() + plan.tour.len(),
             steps: parts.len() + usize::from(is_loop),
             nodes: plan.nodes,
-            clients: if has_steps || busy == 0 { plan.clients.len() } else { busy },
+            clients: if has_steps || plan.submitted() > 0 { plan.clients.len() } else { busy },
             duration: plan.duration,
         }
     }

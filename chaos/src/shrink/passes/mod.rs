@@ -51,8 +51,6 @@ const FINE: [usize; 5] = [1, 4, 16, 64, 256];
 /// The maximum of a round's attempts times the parts of the case. So a large case gets fewer rounds: what is left of it
 /// usually fills a buffer or reaches a threshold, which no schedule changes.
 const MAX_ROUND: usize = 2048;
-/// The attempts of a candidate that is simpler but no smaller. There are many of them, and they gain least.
-const MAX_SIMPLIFYING: usize = 16;
 
 /// Returns whether the result is minimal.
 pub(super) fn run(shrinker: &mut Shrinker<'_>, keeps_steps: bool) -> bool {
@@ -94,14 +92,16 @@ fn reduce(shrinker: &mut Shrinker<'_>, keeps_steps: bool) {
     shrinker.pieces = usize::MAX;
     for attempts in FINE {
         let Size { steps, faults, operations, .. } = Size::of(&shrinker.plan);
-        if attempts > 1 && attempts * (steps + faults + operations) > MAX_ROUND {
+        let parts = (steps + faults + operations).max(1);
+        if attempts > 1 && attempts * parts > MAX_ROUND {
             break;
         }
         let mut is_smaller = true;
         while is_smaller {
             shrinker.attempts = attempts;
             is_smaller = run_once(shrinker, removing);
-            shrinker.attempts = attempts.min(MAX_SIMPLIFYING);
+            // These passes have a candidate for each pair of parts.
+            shrinker.attempts = attempts.min(MAX_ROUND / parts.pow(2)).max(1);
             is_smaller |= run_once(shrinker, simplifying);
         }
     }
