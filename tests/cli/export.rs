@@ -12,7 +12,7 @@ fn home() -> Home {
     home.chaos(&["run", "w.yaml", "--sim", "--seed", "1", "-n", "1", "--keep"]).code(0);
     let runs = home.campaign("reports").join("runs");
     fs::rename(runs.join("1"), home.path().join("calm")).expect("the run was kept");
-    copy(&repository("reports/example"), &home.path().join("bad"));
+    copy(&repository("tests/cli/export/run"), &home.path().join("bad"));
     home
 }
 

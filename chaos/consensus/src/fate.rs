@@ -91,8 +91,10 @@ impl Fates {
         });
         let lost = self.losers().map(|(node, time, loss)| Fact::of(node, time, self.fact(loss)));
         let votes = self.nodes.values().filter(|it| it.has()).filter_map(|it| it.vote.clone());
-        let votes =
-            votes.map(|vote| Fact { text: format!("has the entry: {}", vote.text), ..vote });
+        let votes = votes.map(|vote| Fact {
+            text: format!("had the entry, and reported: {}", vote.text),
+            ..vote
+        });
         let disks =
             self.nodes.values().filter(|it| it.lost.is_some()).flat_map(|it| it.disk.clone());
         got.chain(disks).chain(lost).chain(votes).collect()

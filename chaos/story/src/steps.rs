@@ -26,7 +26,7 @@ const MAX_REPLY_DELAY: Nanos = Nanos::from_millis(20);
 
 pub(crate) fn graph<'a>(run: Run<'a>, violation: &'a Violation) -> Graph<'a> {
     let execution = run.execution;
-    let timeline = Timeline::of(execution);
+    let timeline = run.timeline();
     let source = match (execution.facts.steps.is_empty(), execution.trace_hash) {
         (false, _) => Source::Recorded,
         (true, Some(_)) => Source::Simulated,
@@ -264,26 +264,7 @@ fn served_by(graph: &Graph<'_>, operation: &story::Operation) -> Option<NodeId> 
     operation.node.as_ref()?.parse().ok().filter(|node| has_node(graph, *node))
 }
 
-/// A simulated kill may wait for its victim's next step, and then has the time of the death.
 fn add_faults(graph: &mut Graph<'_>) {
-    let is_death = |step: &&Step<'_>| matches!(step.kind, Kind::Death(_));
-    let deaths =
-        Vec::from_iter(graph.steps.iter().filter(is_death).map(|step| (step.node, step.time)));
-    for outage in graph.outages.iter_mut().filter(|outage| outage.kind == OutageKind::Killed) {
-        let (during, applied) = (outage.from..=outage.to.unwrap_or(Nanos::MAX), outage.from);
-        let death =
-            deaths.iter().find(|(node, time)| *node == Some(outage.node) && during.contains(time));
-        let Some((_, time)) = death else { continue };
-        outage.from = *time;
-        let is_its = |fault: &&mut chaos_property::FaultRecord| {
-            fault.applied == Some(applied)
-                && fault.ended == outage.to
-                && fault.victims == [outage.node]
-        };
-        if let Some(fault) = graph.faults.iter_mut().find(is_its) {
-            fault.applied = Some(*time);
-        }
-    }
     for (position, fault) in graph.faults.iter().enumerate() {
         let Some(time) = fault.applied else { continue };
         graph.steps.push(Step { time, kind: Kind::Fault(position), ..Step::default() });

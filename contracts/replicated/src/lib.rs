@@ -46,6 +46,11 @@ pub trait Library: Send {
 
     /// What to do since the last call.
     fn drain(&mut self) -> Output;
+
+    /// The state behind its decisions, for the story of a failure: see [`chaos_node::Node::variables`].
+    fn variables(&self) -> Vec<(String, String)> {
+        Vec::new()
+    }
 }
 
 /// What a library gets when its node starts, for the first time or after a crash.

@@ -79,6 +79,11 @@ impl<L: Library> Node for Replicated<L> {
     fn request(&mut self, ctx: &mut Context<'_>, ticket: Ticket, request: Request) {
         self.with(ctx, |running, ctx| running.request(ctx, ticket, &request));
     }
+
+    fn variables(&self, _: Nanos) -> Vec<(String, String)> {
+        let Some(running) = &self.running else { return Vec::new() };
+        [running.library.variables(), running.machine.variables()].concat()
+    }
 }
 
 impl<L: Library> Running<L> {

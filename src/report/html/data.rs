@@ -18,7 +18,7 @@ use chaos::story::{
 use chaos::text::bare;
 use chaos::{facts::log_times, plan, text};
 use chaos_node::{LeaseFact, Nanos, NodeId, Observation, OperationId, Role};
-use chaos_property::{Drop, FaultRecord, MessageRecord, OutageKind, Timeline, Traced};
+use chaos_property::{Drop, FaultRecord, MessageRecord, OutageKind, Traced};
 use chaos_story::message_kind;
 use rustc_hash::FxHashMap;
 use serde::{Serialize, Serializer};
@@ -363,7 +363,7 @@ struct Span {
 impl Spans {
     fn of(run: &Run<'_>, nodes: u16, names: &plan::Names, texts: &mut Texts) -> Spans {
         let (execution, vocabulary) = (run.execution, run.vocabulary());
-        let timeline = &Timeline::of(execution);
+        let timeline = &run.timeline();
         let mut all = Vec::new();
         let mut add = |from, to, node: u16, kind, resource, text| {
             all.push(Span { from, to, node, kind, resource, text });
@@ -571,13 +571,13 @@ mod tests {
     use chaos::story;
     use chaos::testing::{self, Sample};
     use chaos_node::{LeaseFact, Nanos, NodeId, Observation, OperationId};
-    use chaos_property::{Timeline, Traced};
+    use chaos_property::Traced;
     use flate2::read::GzDecoder;
     use serde_json::{Value, json};
 
     /// What a browser decodes.
     fn data(sample: &Sample) -> Value {
-        let operations = story::operations(&Timeline::of(&sample.execution));
+        let operations = story::operations(&sample.run().timeline());
         let window = Nanos::from_millis(1_400)..Nanos::from_millis(1_800);
         let data = Data::of(&sample.run(), &operations, window, Nanos::from_millis(4_010));
         let bytes = STANDARD.decode(crate::report::html::compressed(&data)).unwrap();
@@ -605,7 +605,7 @@ mod tests {
     fn operations_and_messages_are_complete() {
         let sample = testing::stale_read();
         let data = data(&sample);
-        let operations = story::operations(&Timeline::of(&sample.execution));
+        let operations = story::operations(&sample.run().timeline());
         let calls: Vec<i64> = operations.iter().map(|op| op.call.0 as i64 / 1_000).collect();
         assert_eq!(sums(&data["operations"]["call"]), calls);
         let said = texts(&data, &data["operations"]["text"]);

@@ -77,7 +77,7 @@ fn legend(story: &Story<'_>, has_logs: bool) -> Markup {
     };
     let settings = story.settings();
     html! {
-        "The verdict names the red rows, and yellow ones are unusual. ✕ is a lost message. A lane is "
+        "The verdict names the red rows, and yellow ones are unusual. ✕ is a lost message, and +3 opens the three steps before a row. A lane is "
         @if has_role(Role::Leader) { span.role.leader { "green" } " for a " (story.word("leader")) ", and " }
         "dotted while its node is down. "
         @if has_logs {

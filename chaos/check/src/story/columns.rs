@@ -443,7 +443,7 @@ impl Layout {
     fn new(run: &Run<'_>, look: &Look) -> Layout {
         let shown =
             super::nodes(run.execution, run.plan.nodes).filter(|node| look.wants_node(*node));
-        let timeline = Timeline::of(run.execution);
+        let timeline = run.timeline();
         let history = |node| (node, super::roles(&timeline, node), super::outages(&timeline, node));
         let nodes: Vec<_> = shown.map(history).collect();
         let width = look.width.clamp(40, 1000);

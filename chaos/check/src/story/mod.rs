@@ -10,6 +10,8 @@ use chaos_checker::transactions::in_words;
 use chaos_checker::{Event, EventType, Value};
 use chaos_node::{LeaseFact, Nanos, NodeId, Observation, OperationId, Role, is_transaction};
 use chaos_plan::facts::Recorded;
+use chaos_plan::facts::steps::Trigger;
+use chaos_plan::faults::kill;
 use chaos_plan::plan::{Names, Plan};
 use chaos_plan::vocabulary::Vocabulary;
 use chaos_property::{Execution, FaultRecord, Outage, OutageKind, RoleSpan, Timeline};
@@ -44,9 +46,34 @@ impl<'a> Run<'a> {
         self.plan.target.vocabulary()
     }
 
-    /// Its faults, with those names.
+    /// A simulated kill may wait for its victim's next step. This is when the node died then.
+    fn death(&self, outage: &Outage) -> Option<Nanos> {
+        let steps = &self.execution.facts.steps;
+        let later = &steps[steps.partition_point(|step| step.time < outage.from)..];
+        let during = later.iter().take_while(|step| outage.to.is_none_or(|end| step.time <= end));
+        let mut deaths = during.filter(|step| matches!(step.trigger, Trigger::Death(_)));
+        let death = deaths.find(|step| step.node == outage.node)?;
+        (outage.kind == OutageKind::Killed).then_some(death.time)
+    }
+
+    /// Its timeline, in which the outage of a killed node begins with its death.
+    pub fn timeline(&self) -> Timeline<'a> {
+        let mut timeline = Timeline::of(self.execution);
+        for outage in &mut timeline.outages {
+            outage.from = self.death(outage).unwrap_or(outage.from);
+        }
+        timeline
+    }
+
+    /// Its faults, with those names. The kill of one node has the time of its death.
     pub fn faults(&self) -> Vec<FaultRecord> {
         let (names, mut faults) = (self.names(), self.execution.faults.clone());
+        for fault in faults.iter_mut().filter(|fault| fault.kind == kill::KIND.name) {
+            if let (Some(from), &[node]) = (fault.applied, &fault.victims[..]) {
+                let outage = Outage { node, kind: OutageKind::Killed, from, to: fault.ended };
+                fault.applied = self.death(&outage).or(fault.applied);
+            }
+        }
         for text in faults.iter_mut().flat_map(|it| it.effect.iter_mut().chain([&mut it.what])) {
             *text = self.vocabulary().apply(text);
             names.apply(text);

@@ -10,6 +10,7 @@ use super::elements::{abridged, alone, with_few};
 use super::minimise::minimise;
 use super::violation::{Violation, because, cause, producers, sentence};
 use crate::history::Moment;
+use crate::linearizable::Make;
 use crate::linearizable::search::case::{Case, Cut};
 use crate::linearizable::search::config::Config;
 use crate::linearizable::search::demand::Demand;
@@ -84,7 +85,9 @@ fn violation_of(
     let was_first = code.needed() == Some(partition.case.initial);
     let right = if answers.is_empty() { &states } else { &answers };
     let left_out = partition.others.elements;
-    let because = because(&producers, was_first, right, difference.as_deref());
+    // Only for a read is the state also the result that was possible.
+    let are_results = !answers.is_empty() || code.make == Make::Same;
+    let because = because(&producers, was_first, (right, are_results), difference.as_deref());
     Some(Violation {
         key: partition.key.clone(),
         sentence: sentence(partition.in_full(&operation), left_out, &because),

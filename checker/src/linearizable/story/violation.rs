@@ -281,7 +281,7 @@ pub(crate) fn sentence(operation: &Operation, left_out: usize, because: &str) ->
 pub(crate) fn because(
     producers: &[Producer],
     was_first: bool,
-    states: &[String],
+    (states, are_results): (&[String], bool),
     difference: Option<&str>,
 ) -> String {
     match overwriter(producers) {
@@ -289,6 +289,9 @@ pub(crate) fn because(
         None => match producers {
             [first, ..] if !was_first && producers.iter().all(is_late) => {
                 format!("that was first written{}", At(Some(first.operation.call)))
+            }
+            _ if !are_results && !states.is_empty() && difference.is_none() => {
+                format!("the state was {}", Possible(states))
             }
             _ => impossible(states, difference),
         },

@@ -90,7 +90,8 @@ impl fmt::Display for Message {
             Message::Shadowed { job, as_of, answer } => {
                 write!(f, "Shadowed {job} as of record {}: {answer}", as_of.position)
             }
-            Message::Push { job, rest, .. } => write!(f, "Push {job} [{}]", Row(rest)),
+            Message::Push { job, rest, .. } if rest.is_empty() => write!(f, "Push {job}"),
+            Message::Push { job, rest, .. } => write!(f, "Push {job} on to {}", Row(rest)),
             Message::Pushed { job } => write!(f, "Pushed {job}"),
             Message::Mutate { job, chunk, version, at: None } => {
                 write!(f, "Append {job} {chunk}@{version}")
