@@ -113,6 +113,13 @@ fn one(path: &Path, options: &Options) -> Result<ExitCode, Failure> {
         && let Some(folder) = saved_run::folder(path)
         && let Some(plan) = plan(folder)?
     {
+        if options.drawing.is_some() {
+            let place = folder.display();
+            return Err(anyhow!(
+                "`--html`: the run `{place}` has its own report: `chaos open {place}`"
+            ))
+            .usage();
+        }
         saved_run::check(path, folder, &plan, options, start)?
     } else {
         let plan = plan(path)?;
@@ -312,8 +319,7 @@ impl Object<'_> {
                 let finding = kind.check_consistency_from(initial, history, level, budget);
                 let finding = finding.map_err(misfit).usage()?;
                 if let (Some(drawing), Finding::Invalid(anomaly)) = (&options.drawing, &finding) {
-                    let operations = anomaly.cycle.iter().map(|link| link.operation.clone());
-                    drawing.add_operations(&anomaly.sentence, operations.collect());
+                    drawing.add_cycle(anomaly);
                 }
                 answer(&finding)
             }

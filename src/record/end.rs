@@ -118,6 +118,11 @@ impl CampaignEnd {
         let remarks = self.remarks.iter();
         let mut later: Vec<_> =
             remarks.map(|remark| (&*remark.workload, remark.diagnostic.clone())).collect();
+        for (_, diagnostic) in &mut later {
+            if let Diagnostic::TrialFailed { folder, .. } = diagnostic {
+                *folder = self.start.out.join(&*folder);
+            }
+        }
         for (Tried { regression: saved, changed }, now) in self.recurrences() {
             if *changed && now == Recurrence::Passes {
                 later.push((&saved.workload, Diagnostic::RegressionChanged { seed: saved.seed }));

@@ -24,6 +24,8 @@ pub enum FolderError {
     Io { path: PathBuf, reason: io::Error },
     #[error("{}, line {line}: {reason}", .path.display())]
     Malformed { path: PathBuf, line: usize, reason: serde_json::Error },
+    #[error("{0}. Without that file, the story is inferred from the messages")]
+    Steps(Box<FolderError>),
     #[error("{}: has version {found}, but this chaos reads version {known}", .path.display())]
     Version { path: PathBuf, found: u32, known: u32 },
     #[error("{}, line {line}: expected a known failure: {reason}", .path.display())]

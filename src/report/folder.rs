@@ -242,6 +242,8 @@ fn working_directory(folder: &Path, written: &Written) -> Result<(), FolderError
             }
             Change::TooLarge(size) => format!("{size} bytes, too large to keep"),
             Change::Removed => "removed".to_owned(),
+            Change::Directory => "a new or renamed directory".to_owned(),
+            Change::Special => "a symbolic link, socket or FIFO, which is not kept".to_owned(),
         };
         list += &format!("{}: {remark}\n", one_line(path));
     }
@@ -374,7 +376,9 @@ pub fn read(folder: &Path) -> Result<SavedRun, FolderError> {
         let sent = messages.collect::<Result<_, _>>()?;
         saved.execution.messages = Some(Messages { sent, left_out });
         if folder.join(STEPS).exists() {
-            saved.execution.facts.steps = lines(&folder.join(STEPS))?.collect::<Result<_, _>>()?;
+            let steps = lines(&folder.join(STEPS))?.collect::<Result<_, _>>();
+            saved.execution.facts.steps =
+                steps.map_err(|error| FolderError::Steps(error.into()))?;
         }
     }
     Ok(saved)

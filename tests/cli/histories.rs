@@ -429,6 +429,10 @@ fn a_report_draws_the_counterexample_or_says_that_there_is_none() {
         assert_eq!(page.contains("get &lt;img&gt; → 1"), is_drawn, "{page}");
         assert!(!page.contains("<img>"), "{page}");
     }
+    home.write("h.jsonl", &two_writes(1).replace(":2,\"type", ":1,\"type").replace(":3,", ":1,"));
+    home.chaos(&["check", "h.jsonl", "--consistency", "causal", "--html", "h.html"]).code(1);
+    let page = std::fs::read_to_string(home.path().join("h.html")).unwrap();
+    assert!(page.contains("<code>get x → 1</code>"), "the read is among the operations: {page}");
     let ended = home.chaos(&["check", "h.jsonl", "h.jsonl", "--html", "h.html"]).code(64);
     assert!(ended.err.contains("--html"), "{ended}");
 }

@@ -50,6 +50,20 @@ fn a_duplicate_that_arrives_with_its_original_is_a_step() {
 }
 
 #[test]
+fn a_truncated_record_of_steps_is_not_believed() {
+    let (home, plan) = (Home::new(), repository("tests/cli/stories/deposed-leader-read.json"));
+    home.chaos(&["replay", plan.to_str().unwrap(), "--sim"]).code(1);
+    let (run, file) = (saved(&home), saved(&home).join("steps.jsonl"));
+    let steps = fs::read_to_string(&file).unwrap();
+    fs::write(&file, String::from_iter(steps.split_inclusive('\n').take(10))).unwrap();
+    let story = story(&home, &run);
+    assert!(story.contains("n1 leader in term 8") && !story.contains("fsync"), "{story}");
+    fs::write(&file, &steps[..20]).unwrap();
+    let ended = home.chaos(&["logs", run.to_str().unwrap(), "--story"]).code(64);
+    assert!(ended.err.contains("steps.jsonl, line 1") && ended.err.contains("Without"), "{ended}");
+}
+
+#[test]
 fn a_run_of_the_first_release_has_a_story() {
     let story = story(&Home::new(), &repository("tests/promises/cf0f6e1/run"));
     let mut rest = story.as_str();

@@ -11,7 +11,7 @@ const NOBODY: u32 = 65_534;
 /// The node, a step of `setup` and the client all write. The client needs what the other two wrote.
 const WORKLOAD: &str = "
 target:
-  run: cat mine; echo node > $PWD/mine; rm old; echo node > $CHAOS_DATA/own; echo up; exec sleep 999
+  run: cat mine; echo node > $PWD/mine; rm old; mkdir empty; ln -s mine link; echo node > $CHAOS_DATA/own; echo up; exec sleep 999
   ready: up
   setup: [{ run: mkdir -p store && echo setup > store/setup }]
   client:
@@ -52,6 +52,7 @@ fn assert_private(home: &Home, ended: &Ended) {
         assert_eq!(saved("written/mine") + &saved("written/store/setup"), "node\nsetup\n");
         let list = saved("written.txt");
         assert!(list.contains("old: removed") && !list.contains("own"), "{list}");
+        assert!(list.contains("empty: a new or") && list.contains("link: a symbolic"), "{list}");
     }
 }
 

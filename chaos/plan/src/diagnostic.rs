@@ -437,7 +437,7 @@ diagnostics! {
 
     /// A trial about one finding showed a failure that no run of the campaign has.
     Warning "trial-failed" TrialFailed { id: String, folder: PathBuf }
-    => ("a trial showed another failure, `{id}`, and is saved in `{}` of the campaign", folder.display()),
+    => ("a trial showed another failure, `{id}`, and is saved in `{}`", folder.display()),
     fix: "Pass that folder to `chaos open` or `chaos shrink`";
 
     /// `regressions.jsonl` has failures of this workload that were found in another mode.

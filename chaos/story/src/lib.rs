@@ -33,7 +33,7 @@ pub use select::MAX_ROWS;
 
 use chaos_check::check::Violation;
 use chaos_check::story::Run;
-use chaos_node::{Nanos, NodeId, Role};
+use chaos_node::{Nanos, NodeId, Role, Value};
 use graph::Graph;
 use std::ops::Range;
 
@@ -230,9 +230,15 @@ impl<'a> Story<'a> {
 
     /// The options of the target, such as `pre_vote false`.
     pub fn settings(&self) -> Vec<String> {
-        let options = self.graph.run.plan.target.options.0.iter();
-        options
-            .map(|(name, value)| words::clipped(&format!("{name} {}", value.plain()), 60))
-            .collect()
+        let plan = &self.graph.run.plan.target;
+        let target = chaos_plan::vocabulary::target(&plan.name);
+        let setting = |(name, value): (&String, &Value)| {
+            let text = words::clipped(&format!("{name} {}", value.plain()), 60);
+            match target.and_then(|target| target.describe_option(name, value)) {
+                Some(meaning) => format!("{text} ({meaning})"),
+                None => text,
+            }
+        };
+        plan.options.0.iter().map(setting).collect()
     }
 }

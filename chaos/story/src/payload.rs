@@ -143,6 +143,8 @@ pub fn message_kind(message: &str) -> Option<&str> {
     }
     let message = message.strip_suffix(RETRANSMITTED).unwrap_or(message);
     let is_word = |word: &&str| {
+        // `Ack2` is a word, and `t3` is none.
+        let word = word.strip_suffix(|c: char| c.is_ascii_digit()).unwrap_or(word);
         word.len() > 2
             && word.bytes().all(|byte| byte.is_ascii_alphabetic() || b"-_".contains(&byte))
     };

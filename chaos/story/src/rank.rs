@@ -1,9 +1,11 @@
 //! Scores each step by its relevance to the anchors, and by how much it says.
 
-use crate::Source;
 use crate::graph::{Call, Graph, Kind, MILLISECOND, Step};
-use crate::words::{Key, Words, key, value};
+use crate::words::{Key, Words, key, split, value};
+use crate::{Source, Span, Style};
+use chaos_check::story::Outcome;
 use chaos_node::Nanos;
+use chaos_plan::facts::steps::{NO_TIMERS, TIMERS};
 use rustc_hash::{FxHashMap, FxHashSet};
 
 /// The score of steps that always get a row.
@@ -31,7 +33,9 @@ pub(crate) fn score(graph: &mut Graph<'_>) {
     }
     raise_faults(graph);
     raise_repetitions(graph);
+    raise_last_packets(graph);
     raise_late_steps(graph, &foreign);
+    raise_later_read(graph);
     for step in graph.steps.iter_mut().filter(|step| step.is_anchor) {
         step.score = CERTAIN + 1.0;
     }
@@ -330,7 +334,33 @@ fn raise_faults(graph: &mut Graph<'_>) {
     }
 }
 
-/// A missed deadline has no trigger. What still repeats shows why nothing happens.
+/// A real program's response has no known trigger. The last packets that its node received may be that.
+fn raise_last_packets(graph: &mut Graph<'_>) {
+    for step in last_packets(graph) {
+        graph.steps[step].score = graph.steps[step].score.max(2.0);
+    }
+}
+
+fn last_packets(graph: &Graph<'_>) -> Vec<usize> {
+    let mut all = Vec::new();
+    for call in graph.calls.iter().filter(|call| call.is_blamed && graph.source == Source::Observed)
+    {
+        let Some(end) = call.last.map(|last| &graph.steps[last]).filter(|end| end.is_anchor) else {
+            continue;
+        };
+        let Some(node) = end.node else { continue };
+        let has_data = |step: &&usize| {
+            let received = &graph.steps[**step].received;
+            received.iter().any(|delivery| graph.messages[delivery.message].record.size > 0)
+        };
+        let during = graph.during(node, call.operation.call, end.time);
+        all.extend(during.iter().rev().filter(has_data).take(2));
+    }
+    all
+}
+
+/// A missed deadline has no trigger. What still repeats shows why nothing happens, and so does a node that has lost
+/// its last timer.
 fn raise_repetitions(graph: &mut Graph<'_>) {
     let last = graph.steps.iter().rfind(|step| step.is_anchor);
     if last
@@ -341,6 +371,17 @@ fn raise_repetitions(graph: &mut Graph<'_>) {
     let (past, since, mut seen) =
         (graph.past(), graph.end.saturating_sub(MILLISECOND * 1000), FxHashSet::default());
     let is_recorded = graph.source == Source::Recorded;
+    for node in &graph.nodes {
+        let timers = node.variables.get(TIMERS).map_or(&[][..], Vec::as_slice);
+        if let Some((step, Some(NO_TIMERS))) = timers.iter().rfind(|(step, _)| *step < past) {
+            let step = &mut graph.steps[*step];
+            if step.time > Nanos::ZERO {
+                (step.score, step.relevance) = (step.score.max(3.0), 1.0);
+                let text = "it has no timer from here on".to_owned();
+                step.marks.push(Span { style: Style::Notice, text });
+            }
+        }
+    }
     for step in graph.steps[..past].iter_mut().rev().take_while(|step| step.time > since) {
         let is_busy = step.has_acted()
             || matches!(step.kind, Kind::Timer(_) | Kind::Return(_))
@@ -367,4 +408,29 @@ fn raise_late_steps(graph: &mut Graph<'_>, foreign: &[bool]) {
     for step in late {
         graph.steps[step].score = graph.steps[step].score.max(1.1);
     }
+}
+
+/// The order of the writes in a cycle of transactions may only show in a later read, after further faults.
+fn raise_later_read(graph: &mut Graph<'_>) {
+    if graph.violation.cycle.is_none() {
+        return;
+    }
+    let blamed = graph.calls.iter().filter(|call| call.is_blamed);
+    let written = String::from_iter(blamed.map(|call| format!("{} ", call.operation.input)));
+    let written = FxHashSet::from_iter(split(&written));
+    let shared = |call: &&Call| {
+        split(&call.operation.output.to_string()).filter(|word| written.contains(word)).count()
+    };
+    let later = graph
+        .calls
+        .iter()
+        .filter(|call| call.operation.call > graph.end && call.operation.outcome == Outcome::Ok);
+    let Some(last) = later.rev().max_by_key(shared).and_then(|call| call.last) else { return };
+    let past = graph.past().min(last);
+    for step in &mut graph.steps[past..last] {
+        if matches!(step.kind, Kind::Fault(_) | Kind::Start | Kind::Death([_, ..])) {
+            step.score = step.score.max(3.0);
+        }
+    }
+    graph.steps[last].score = 3.0;
 }

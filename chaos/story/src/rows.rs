@@ -7,8 +7,9 @@ use chaos_check::story::Outcome;
 use chaos_check::story::words::span;
 use chaos_node::{Nanos, NodeId, Observation, Reply, Value};
 use chaos_plan::facts::steps::{Io, NO_TIMERS, TIMERS};
+use chaos_plan::faults::kill;
 use chaos_plan::vocabulary;
-use chaos_property::OutageKind;
+use chaos_property::{FaultRecord, Outage, OutageKind};
 
 /// Of the different messages that a row receives, and of those that it sends.
 const MAX_MESSAGES: usize = 3;
@@ -137,7 +138,7 @@ fn input(graph: &Graph<'_>, position: usize) -> Vec<Line> {
         Kind::Start => vec![styled(Style::Did, "RESTART")],
         Kind::Timer(name) => vec![styled(Style::Timer, format!("{} timer", clipped(name, 30)))],
         Kind::Continued => vec![styled(Style::Timer, "its previous step continues")],
-        Kind::Request(None) => vec![styled(Style::Client, "a probe of chaos")],
+        Kind::Request(None) => vec![styled(Style::Client, "chaos asks whether it serves")],
         Kind::Request(Some(call)) => request(graph, &graph.calls[call], position),
         Kind::Call(call) => {
             let call = &graph.calls[call];
@@ -155,7 +156,10 @@ fn input(graph: &Graph<'_>, position: usize) -> Vec<Line> {
                 effect.map(|effect| format!(" ({})", clipped(effect, 140))).unwrap_or_default();
             vec![styled(
                 Style::Did,
-                clipped(&fault.what, 160) + &lasts.unwrap_or_default() + &effect,
+                clipped(&fault.what, 160)
+                    + &lasts.unwrap_or_default()
+                    + &effect
+                    + &late_deaths(graph, fault),
             )]
         }
         Kind::FaultEnd(fault) => vec![styled(
@@ -171,6 +175,23 @@ fn input(graph: &Graph<'_>, position: usize) -> Vec<Line> {
         lines.push(received(graph, group));
     }
     lines
+}
+
+/// A simulated kill may wait for the next step of each of its victims.
+fn late_deaths(graph: &Graph<'_>, fault: &FaultRecord) -> String {
+    let mut text = String::new();
+    let is_its = |outage: &&Outage| {
+        outage.kind == OutageKind::Killed
+            && outage.to == fault.ended
+            && fault.victims.contains(&outage.node)
+    };
+    for outage in graph.outages.iter().filter(is_its).filter(|_| fault.kind == kill::KIND.name) {
+        if Some(outage.from) > fault.applied {
+            text +=
+                &format!("; {} dies at {:.4}", graph.name(outage.node), outage.from.as_secs_f64());
+        }
+    }
+    text
 }
 
 fn request(graph: &Graph<'_>, call: &Call, position: usize) -> Line {

@@ -95,6 +95,7 @@ fn are_alike(graph: &Graph<'_>, one: &Step<'_>, other: &Step<'_>) -> bool {
     };
     one.shape == other.shape
         && one.node != other.node
+        && (one.time <= graph.end) == (other.time <= graph.end)
         && !one.received.is_empty()
         && (&one.facts, &one.changes, &one.state, one.io)
             == (&other.facts, &other.changes, &other.state, other.io)

@@ -6,6 +6,7 @@ use crate::words::{Key, Words, clipped, key};
 use crate::{Entry, Source};
 use chaos_check::story::{columns, words};
 use chaos_node::{LeaseFact, Nanos, Observation, Role, Stance};
+use chaos_plan::facts::notes::PATTERN;
 use rustc_hash::FxHashMap;
 use std::rc::Rc;
 
@@ -100,7 +101,8 @@ pub(crate) fn replay(graph: &mut Graph<'_>) {
         let mut step = std::mem::take(&mut graph.steps[position]);
         if let Some(node) = step.node.map(|node| usize::from(node.0) - 1) {
             if step.kind == Kind::Start {
-                Rc::make_mut(&mut states[node]).role = None;
+                let state = Rc::make_mut(&mut states[node]);
+                (state.role, state.term) = (None, 0);
                 memory.leases.retain(|(holder, _), _| *holder != node);
             }
             // A real program may print its role many times.
@@ -260,7 +262,7 @@ fn sentence(graph: &Graph<'_>, step: &Step<'_>, observation: &Observation) -> Op
             {
                 clipped(&format!("recalls {text}"), 60)
             }
-            _ if observation.is_passive() => return None,
+            _ if observation.is_passive() || topic == PATTERN => return None,
             _ if text.contains(&**topic)
                 || text.split(' ').filter(|word| !word.contains(char::is_numeric)).count() > 2 =>
             {

@@ -10,9 +10,9 @@ use chaos_check::check::Violation;
 use chaos_check::story::{self, Run};
 use chaos_client::Completion;
 use chaos_node::{Nanos, NodeId, Observation, OperationId, Reply};
-use chaos_plan::facts::capture::{CLOSING, is_handshake};
+use chaos_plan::facts::capture::{CLOSING, RETRANSMITTED, is_handshake};
 use chaos_plan::facts::log_times;
-use chaos_plan::facts::notes::{BASELINE, LOGGED, Note};
+use chaos_plan::facts::notes::{BASELINE, LOGGED, Note, PATTERN};
 use chaos_plan::facts::steps::Trigger;
 use chaos_property::{OutageKind, Timeline};
 use chaos_text::text::bare;
@@ -27,10 +27,13 @@ const MAX_REPLY_DELAY: Nanos = Nanos::from_millis(20);
 pub(crate) fn graph<'a>(run: Run<'a>, violation: &'a Violation) -> Graph<'a> {
     let execution = run.execution;
     let timeline = run.timeline();
-    let source = match (execution.facts.steps.is_empty(), execution.trace_hash) {
-        (false, _) => Source::Recorded,
-        (true, Some(_)) => Source::Simulated,
-        (true, None) => Source::Observed,
+    let sent = execution.messages.as_ref().map_or(0, |messages| messages.sent.len());
+    // A truncated record would leave each node in an earlier state.
+    let is_recorded = execution.facts.steps.iter().any(|step| step.sent.end >= sent);
+    let source = match (is_recorded, execution.trace_hash) {
+        (true, _) => Source::Recorded,
+        (false, Some(_)) => Source::Simulated,
+        (false, None) => Source::Observed,
     };
     let has_leases =
         execution.trace.iter().any(|traced| matches!(traced.observation, Observation::Lease(_)));
@@ -98,7 +101,11 @@ fn messages<'a>(graph: &Graph<'a>) -> Vec<Message<'a>> {
         });
         let content = content.clone();
         let mut message = Message { record, content, origin: 0, is_novel: false, is_shown: false };
-        message.is_novel = seen.insert((record.from, record.to, text, message.is_lost()));
+        // TCP's own segments and repetitions say nothing about the program.
+        let is_of_transport = graph.source == Source::Observed
+            && (record.size == 0 || text.is_some_and(|text| text.ends_with(RETRANSMITTED)));
+        message.is_novel =
+            !is_of_transport && seen.insert((record.from, record.to, text, message.is_lost()));
         all.push(message);
     }
     all
@@ -182,14 +189,20 @@ fn events<'a>(graph: &Graph<'a>) -> Vec<(Nanos, NodeId, Event<'a>)> {
             let ends = pauses.iter().filter(|pause| pause.node == to && pause.from <= *time);
             let resumed =
                 ends.map(|pause| pause.to.unwrap_or(Nanos::MAX)).max().unwrap_or_default();
+            // A real clock may give a packet one time at both ends.
+            let time = if graph.source == Source::Observed {
+                (message.record.time + Nanos(1)).max(*time)
+            } else {
+                *time
+            };
             if resumed < Nanos::MAX {
-                events.push((resumed.max(*time), to, Event::Arrival(position)));
+                events.push((resumed.max(time), to, Event::Arrival(position)));
             }
         }
     }
     for traced in &execution.trace {
         let topic = traced.observation.event();
-        if !Completion::TOPICS.contains(&topic) && ![BASELINE, LOGGED].contains(&topic) {
+        if !Completion::TOPICS.contains(&topic) && ![BASELINE, LOGGED, PATTERN].contains(&topic) {
             events.push((traced.time, traced.node, Event::Observed(&traced.observation)));
         }
     }
@@ -354,9 +367,10 @@ fn index(graph: &mut Graph<'_>) {
         Kind::Fault(_) if deaths.contains(&step.time) => 3,
         Kind::Fault(_) | Kind::FaultEnd(_) => 0,
         Kind::Call(_) => 1,
-        Kind::Death(_) | Kind::Crash => 4,
+        Kind::Death(_) => 4,
         Kind::Start if deaths.contains(&step.time) => 5,
-        Kind::Return(_) | Kind::Remark => 6,
+        Kind::Crash => 6,
+        Kind::Return(_) | Kind::Remark => 7,
         _ => 2,
     };
     graph.steps.sort_by_cached_key(|step| (step.time, order(step)));

@@ -134,7 +134,8 @@ pub(crate) fn nodes(graph: &Graph<'_>) -> Vec<Node> {
             (graph.is_in_focus(name).is_none(), name.contains('['), !differs(name, value))
         });
         let assignment = |(name, value): &(&str, &str)| {
-            styled(Style::Unchanged, format!("{} = {}", clipped(name, 40), clipped(value, 60)))
+            let style = if differs(name, value) { Style::Changed } else { Style::Unchanged };
+            styled(style, format!("{} = {}", clipped(name, 40), clipped(value, 60)))
         };
         let mut line = fit(own.iter().map(assignment).collect(), 280);
         line.extend(last_line(graph, node));

@@ -20,6 +20,14 @@ pub fn without_escapes(mut text: &str) -> Cow<'_, str> {
     plain + text
 }
 
+/// What follows the sequences at the start of a text.
+pub(crate) fn after_escapes(mut text: &str) -> &str {
+    while let Some(rest) = text.strip_prefix(is_introducer) {
+        text = after_sequence(&text[..text.len() - rest.len()], rest).unwrap_or(rest);
+    }
+    text
+}
+
 /// ESC, the C1 controls, BEL, and the shifts SO and SI, of which `tput sgr0` prints one in tmux.
 fn is_introducer(c: char) -> bool {
     matches!(c, '\x1b' | '\u{80}'..='\u{9f}' | '\x07' | '\x0e' | '\x0f')

@@ -2,8 +2,9 @@
 //!
 //! Encoders disagree on which characters they escape, so each character of a secret is matched by itself: as it is,
 //! percent-encoded, as in a form, escaped by backslashes (JSON, also nested, quoted headers, and the string literals of
-//! languages), or as an HTML character reference.
+//! languages), or as an HTML character reference. A terminal's escape sequences may stand between them, because reports remove those.
 
+use crate::escapes::after_escapes;
 use std::ops::Range;
 
 pub const HIDDEN: &str = "***";
@@ -50,6 +51,11 @@ fn strip_secret<'t>(text: &'t str, secret: &str) -> Option<&'t str> {
     // There may be several, because `%25` is both an escaped `%` and a `%` before `25`.
     let mut rests = vec![text];
     for (matched, c) in secret.chars().enumerate() {
+        if matched > 0 {
+            let plain = rests.iter().map(|rest| (after_escapes(rest), rest.len()));
+            let plain = Vec::from_iter(plain.filter(|(plain, length)| plain.len() < *length));
+            rests.extend(plain.into_iter().map(|(plain, _)| plain));
+        }
         let mut next: Vec<_> = rests.iter().flat_map(|rest| strip_char(rest, c)).collect();
         if next.is_empty() {
             return if matched < RECOGNIZED { None } else { rests.into_iter().find_map(ellipsis) };
@@ -155,6 +161,7 @@ mod tests {
             r#"a b/\"\303\251&%25"#,
             r#"a b/\u{22}\U000000e9&%25"#,
             "a b&#x2F;&quot;&#233;&amp;%25",
+            "a b\x1b[1m/\"\x1b[0m\x1b(Bé&%25",
         ] {
             assert_eq!(
                 hidden(&format!("a={spelling}&b"), &[r#"a b/"é&%25"#]),

@@ -117,7 +117,11 @@ impl fmt::Display for Anomaly {
         for Link { operation, relation } in &self.cycle {
             writeln!(f, "    {}\n      {relation}", Told(operation))?;
         }
-        Ok(())
+        // The last relation leads back to the first operation.
+        match self.cycle.first() {
+            Some(first) => writeln!(f, "    {}", Told(&first.operation)),
+            None => Ok(()),
+        }
     }
 }
 

@@ -99,6 +99,12 @@ pub trait Target: Sync {
         None
     }
 
+    /// The rule that this value of an option adds to the protocol, for a story. `None` if its name says enough.
+    fn describe_option(&self, name: &str, value: &Value) -> Option<&'static str> {
+        let _ = (name, value);
+        None
+    }
+
     /// The names of its timers for a story, in the order of their numbers.
     fn timers(&self) -> &'static [&'static str] {
         &[]

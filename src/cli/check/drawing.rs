@@ -5,6 +5,7 @@ use crate::cli::exit::{Blame, ExitCode, Failure};
 use crate::record::Status;
 use crate::report::html::history::{Counterexample, history_page};
 use anyhow::Context;
+use chaos_checker::consistency::{self, Relation};
 use chaos_checker::transactions::Anomaly;
 use chaos_checker::{Operation, Retold, Violation};
 use chaos_node::Nanos;
@@ -28,6 +29,18 @@ impl Drawing {
         self.verdicts.get_or_init(|| answers.iter().map(|(_, text)| text.as_str()).collect());
     }
 
+    /// With the reads that order its writes.
+    pub(super) fn add_cycle(&self, anomaly: &consistency::Anomaly) {
+        let mut operations = Vec::new();
+        for link in &anomaly.cycle {
+            operations.push(link.operation.clone());
+            if let Relation::HiddenFrom(read) = &link.relation {
+                operations.push((**read).clone());
+            }
+        }
+        self.add_operations(&anomaly.sentence, operations);
+    }
+
     pub(super) fn add_operations(&self, sentence: &str, operations: Vec<Operation>) {
         self.first.get_or_init(|| counterexample(sentence, operations));
     }
@@ -37,7 +50,12 @@ impl Drawing {
         let mut found = counterexample(&violation.sentence, operations.collect());
         found.evidence.time = violation.operation.complete_index.map(Nanos);
         found.evidence.start = Some(violation.start.clone());
-        self.first.get_or_init(|| Counterexample { is_of_linearizability: true, retold, ..found });
+        self.first.get_or_init(|| Counterexample {
+            is_of_linearizability: true,
+            retold,
+            left_out: violation.left_out,
+            ..found
+        });
     }
 
     pub(super) fn add_anomaly(&self, anomaly: &Anomaly) {
@@ -77,5 +95,5 @@ fn counterexample(sentence: &str, operations: Vec<Operation>) -> Counterexample 
         events: operations.iter().map(|operation| operation.invoke_index).collect(),
         ..Evidence::default()
     };
-    Counterexample { evidence, operations, is_of_linearizability: false, retold: None }
+    Counterexample { evidence, operations, is_of_linearizability: false, retold: None, left_out: 0 }
 }

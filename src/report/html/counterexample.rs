@@ -83,7 +83,7 @@ impl Source<'_> {
     fn moment(self, time: Nanos, decimals: usize) -> String {
         match self {
             Source::Run(_) => format!("{:.*} s", decimals, time.as_secs_f64()),
-            Source::History => format!("event {}", time.0 + 1),
+            Source::History => format!("event {}", time.0),
         }
     }
 }

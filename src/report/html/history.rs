@@ -18,6 +18,8 @@ pub(crate) struct Counterexample {
     pub(crate) operations: Vec<chaos_checker::Operation>,
     pub(crate) is_of_linearizability: bool,
     pub(crate) retold: Option<Retold>,
+    /// The elements of a collection that its operations do not show.
+    pub(crate) left_out: usize,
 }
 
 /// `verdicts` is what `chaos check` has printed.
@@ -51,6 +53,9 @@ impl Counterexample {
             (drawn(Source::History, &self.evidence, self.is_of_linearizability, &operations, attempts.as_ref()))
             section.wide #operations {
                 h2 { "Operations" }
+                @if self.left_out > 0 {
+                    p { "The results here are without " (words::count(self.left_out as u64, "element")) " that the violation does not need." }
+                }
                 table {
                     thead { tr { @for head in ["client", "operation", "called in event", "ended in event"] { th scope="col" { (head) } } } }
                     tbody {
@@ -58,8 +63,8 @@ impl Counterexample {
                             tr id={ "op" (operation.index) } {
                                 td { (operation.process) @if let Some(name) = &original.client { " (" (text::one_line(name)) ")" } }
                                 td { code { (text::shortened(&operation.summary(), 400)) } }
-                                td { (operation.index + 1) }
-                                td { @if let Some(end) = operation.ret { (end.0 + 1) } }
+                                td { (operation.index) }
+                                td { @if let Some(end) = operation.ret { (end.0) } }
                             }
                         }
                     }

@@ -78,7 +78,11 @@ fn legend(story: &Story<'_>, has_logs: bool) -> Markup {
     let settings = story.settings();
     html! {
         "The verdict names the red rows, and yellow ones are unusual. ✕ is a lost message, and +3 opens the three steps before a row. A lane is "
-        @if has_role(Role::Leader) { span.role.leader { "green" } " for a " (story.word("leader")) ", and " }
+        @if has_role(Role::Leader) {
+            span.role.leader { "green" }
+            @if story.source() == Source::Observed { " after its node has reported to be " } @else { " for a " }
+            (story.word("leader")) ", and "
+        }
         "dotted while its node is down. "
         @if has_logs {
             "9@2 is entry 9 of " (story.word("term")) " 2. A box is an entry: " (log(&[Entry::Committed { term: 1 }])) " committed, "

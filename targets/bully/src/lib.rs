@@ -101,6 +101,19 @@ impl Target for Bully {
         message::Message::parse(message).map(|message| message.to_string())
     }
 
+    fn describe_option(&self, name: &str, value: &Value) -> Option<&'static str> {
+        Some(match (name, &*value.plain()) {
+            ("variant", "plain") => "the highest node that runs takes the lead",
+            ("variant", "precheck") => {
+                "a node first asks the others, and starts an election only if a majority misses the leader"
+            }
+            ("variant", "quorum") => {
+                "a leader needs durable promises for its epoch from a majority"
+            }
+            _ => return None,
+        })
+    }
+
     fn describe_result(&self, function: &str, result: &Value) -> Option<String> {
         Some(match (function, result) {
             ("who", Value::List(pair)) => {

@@ -13,7 +13,8 @@ pub(crate) fn of(node: &RaftNode) -> Vec<(String, String)> {
         }
     };
     add("votedFor", node.ballot.vote.map_or("nobody".to_owned(), |vote| vote.to_string()));
-    add("members", node.quorum().to_string());
+    // A row writes a change with an arrow too.
+    add("members", node.quorum().to_string().replace('→', "jointly with"));
     if node.snapshot.last.at.index > Index::ZERO {
         add("snapshot", format!("{} with members {}", node.snapshot.last.at, node.snapshot.quorum));
     }

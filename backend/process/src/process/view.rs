@@ -53,7 +53,12 @@ impl WorkingDirectory {
         let folder = self.memory.join(format!("view-{number}"));
         let root = folder.join("root");
         fs::create_dir_all(&root)?;
-        let mut view = View { folder, layers: self.layers.clone(), binds: Vec::new() };
+        let mut view = View {
+            folder,
+            original: self.path.clone(),
+            layers: self.layers.clone(),
+            binds: Vec::new(),
+        };
         for (index, layer) in self.layers.iter().enumerate() {
             let lower = self.path.join(layer);
             overlay(&lower, &view.changes(index), &root.join(layer), Ids::current(), true)
@@ -89,6 +94,8 @@ fn mount_points() -> io::Result<Vec<PathBuf>> {
 #[derive(Debug)]
 pub struct View {
     folder: PathBuf,
+    /// The user's directory.
+    original: PathBuf,
     layers: Vec<PathBuf>,
     /// The mounts by which a process enters it.
     pub binds: Vec<(PathBuf, PathBuf)>,
@@ -113,12 +120,19 @@ impl View {
                 if files.len() + written.0.len() >= MAX_FILES || path.ends_with("__pycache__") {
                     continue;
                 } else if metadata.is_dir() {
+                    let is_empty =
+                        fs::read_dir(entry.path()).is_ok_and(|mut all| all.next().is_none());
+                    if is_empty && !self.original.join(&path).exists() {
+                        written.0.insert(path.to_string_lossy().into_owned(), Change::Directory);
+                    }
                     pending.push((entry.path(), path));
                 } else if metadata.is_file() {
                     files.push((metadata.len(), path, entry.path()));
                 } else if metadata.file_type().is_char_device() {
                     // That is how an overlay marks a removal.
                     written.0.insert(path.to_string_lossy().into_owned(), Change::Removed);
+                } else {
+                    written.0.insert(path.to_string_lossy().into_owned(), Change::Special);
                 }
             }
         }

@@ -18,6 +18,10 @@ pub enum Change {
     /// A file of this size, for which the run had no room.
     TooLarge(u64),
     Removed,
+    /// A directory with no new file in it. It may be one of the user's that was renamed.
+    Directory,
+    /// A symbolic link, a socket or a FIFO.
+    Special,
 }
 
 impl Written {

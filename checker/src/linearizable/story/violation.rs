@@ -291,7 +291,7 @@ pub(crate) fn because(
                 format!("that was first written{}", At(Some(first.operation.call)))
             }
             _ if !are_results && !states.is_empty() && difference.is_none() => {
-                format!("the state was {}", Possible(states))
+                format!("the state was already {}", Possible(states))
             }
             _ => impossible(states, difference),
         },

@@ -63,7 +63,14 @@ impl Shadow {
 
     pub(crate) fn variables(&self) -> Vec<(String, String)> {
         let position = ("shadow's log records".to_owned(), self.position.to_string());
-        [position].into_iter().chain(self.state.log.namespace.file_variables()).collect()
+        let as_of = self.asked.map(|time| {
+            ("known to be complete at".to_owned(), format!("{:.4} s", time.as_secs_f64()))
+        });
+        [position]
+            .into_iter()
+            .chain(as_of)
+            .chain(self.state.log.namespace.file_variables())
+            .collect()
     }
 
     fn has(&self, mutant: Mutant) -> bool {

@@ -142,7 +142,7 @@ impl fmt::Display for Message {
             }
             Message::Follow { after, .. } => write!(f, "Follow behind {after}"),
             Message::Log { after, records, .. } => {
-                write!(f, "Log behind {after}: {} records", records.len())
+                write!(f, "Log after {after}: {} records", records.len())
             }
             Message::Image { last, .. } => write!(f, "Image of record {last}"),
         }

@@ -20,6 +20,7 @@ pub use load::{Ending, Response};
 use super::Nemesis;
 use chaos_network::Sent;
 use chaos_node::{Nanos, NodeId, Observation, Op, Rng};
+use chaos_plan::facts::notes::PATTERN;
 use chaos_plan::faults::{NodeSpec, Order};
 use chaos_plan::plan::script::{Act, Condition, NodeRef, ScriptStep, Selection};
 use chaos_plan::plan::{Plan, PlannedOperation};
@@ -31,9 +32,6 @@ use points::Points;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::rc::Rc;
-
-/// The topic of the note that marks the beginning of a pattern.
-pub const PATTERN: &str = "pattern";
 
 /// The least time between two checks whether a node listens. It grows to a tenth of the wait.
 const POLL: Nanos = Nanos::from_millis(10);
