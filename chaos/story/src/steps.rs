@@ -358,7 +358,7 @@ fn add_verdict(graph: &mut Graph<'_>) {
     }
 }
 
-/// Sorts the steps, and tells messages, nodes and operations which are theirs.
+/// Sorts the steps, and links messages, nodes and operations to theirs.
 fn index(graph: &mut Graph<'_>) {
     let is_death = |step: &&Step<'_>| matches!(step.kind, Kind::Death(_));
     let deaths = BTreeSet::from_iter(graph.steps.iter().filter(is_death).map(|step| step.time));

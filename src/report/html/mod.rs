@@ -34,7 +34,7 @@ use serde::Serialize;
 use std::io::{self, Write};
 use std::path::Path;
 
-const STYLE: &str = concat!(include_str!("page.css"), include_str!("story.css"));
+const STYLE: &str = include_str!("page.css");
 const SCRIPT: &str = include_str!("page.js");
 
 /// Nothing is loaded from anywhere.
@@ -50,6 +50,11 @@ enum Stage {
 
 /// A whole page around its content.
 fn page(title: &str, stage: Stage, content: &Markup) -> String {
+    styled_page(title, stage, "", content)
+}
+
+/// The same with further CSS.
+fn styled_page(title: &str, stage: Stage, style: &str, content: &Markup) -> String {
     let page = html! {
         (DOCTYPE)
         html lang="en" data-running[stage == Stage::Running] {
@@ -59,7 +64,7 @@ fn page(title: &str, stage: Stage, content: &Markup) -> String {
                 meta name="color-scheme" content="light dark";
                 meta http-equiv="Content-Security-Policy" content=(POLICY);
                 title { (title) }
-                style { (PreEscaped(STYLE)) }
+                style { (PreEscaped(STYLE)) (PreEscaped(style)) }
             }
             body {
                 main { (content) }
@@ -73,7 +78,7 @@ fn page(title: &str, stage: Stage, content: &Markup) -> String {
     page.into_string()
 }
 
-/// Tells `page.js` where a page was written. Its commands name `folder`, and its links work while its path ends with `home`.
+/// Where a page was written, for `page.js`. Its commands name `folder`, and its links work while its path ends with `home`.
 fn place(folder: &Path, home: &Path) -> Markup {
     html! { span #place hidden data-folder=(folder.to_string_lossy()) data-home=(home.to_string_lossy()) {} }
 }

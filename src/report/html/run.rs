@@ -3,7 +3,7 @@
 
 use super::counterexample::counterexample;
 use super::data::Data;
-use super::{Stage, compressed, machine, page, steps, with_code};
+use super::{Stage, compressed, machine, steps, styled_page, with_code};
 use crate::record::Status;
 use crate::report::words;
 use chaos::check::PropertyExt;
@@ -85,6 +85,11 @@ pub fn run_page(run: &Run<'_>) -> String {
     let story = violation.and_then(|violation| Story::of(run, violation));
     // A test is one operation without faults, and only its output says something.
     let has_cluster = !run.plan.target.is_test();
+    // The timeline has all operations of a valid run, so its table has only the last ones.
+    let listed = match violation {
+        Some(_) => window.clone(),
+        None => window.end.saturating_sub(Nanos::from_millis(300))..window.end,
+    };
     let content = html! {
         (header(run, violation))
         @if let Some(story) = &story { (super::story::section(story)) }
@@ -103,7 +108,7 @@ pub fn run_page(run: &Run<'_>) -> String {
         (machine::section(run))
         @if has_cluster {
             (timeline(run))
-            (operation_table(&operations, &guilty, &window, violation.and_then(|violation| violation.time)))
+            (operation_table(&operations, &guilty, &listed, violation.and_then(|violation| violation.time)))
             (faults(run))
         }
         (checks(run.outcomes, violation))
@@ -119,9 +124,15 @@ pub fn run_page(run: &Run<'_>) -> String {
             script { "'use strict';\n{\n" @for part in SCRIPT { (PreEscaped(part)) } "}\n" }
         }
     };
+    let style = if story.is_some() { include_str!("story.css") } else { "" };
     let what = violation.map_or(words::status(run.status()), |v| v.property.name());
     let workload = text::one_line(&run.plan.workload);
-    page(&format!("{what} · {workload} · {}", run.plan.name()), Stage::Ended, &content)
+    styled_page(
+        &format!("{what} · {workload} · {}", run.plan.name()),
+        Stage::Ended,
+        style,
+        &content,
+    )
 }
 
 /// The part of a run to show first: from the last fault before the violation, or its first fact, to its last fact.

@@ -1,10 +1,10 @@
 // A durable store whose responses end when their connection closes. With the argument `forgets`, it stores a value
 // only after it has acknowledged it.
-const fs = require('fs');
+const fs = require('node:fs');
 const file = (key) => `${process.env.CHAOS_DATA}/${key}`;
 const later = (work) => setTimeout(work, 150);
 
-require('net').createServer((socket) => {
+require('node:net').createServer((socket) => {
   socket.on('error', () => {});
   socket.once('data', (request) => {
     const [, key, value] = request.toString().split(' ')[1].split('/');

@@ -1,6 +1,8 @@
+# shellcheck shell=sh
 # Starts one of three masters of Redis Cluster. n1 forms the cluster, and begins to move the slots of the keys that it
 # has to n2. So it responds to each new key with ASK.
 cd "$CHAOS_DATA" || exit
+# shellcheck disable=SC2046 # Each address becomes an argument.
 set -- $(echo "$CHAOS_CLUSTER" | tr , ' ')
 at() { address=$1; shift; redis-cli -h "${address%:*}" -p "$CHAOS_PORT" "$@"; }
 (

@@ -1,9 +1,9 @@
 // A counter. Its argument says how it stores a count: in `memory`, by a file that it `renames`, or by one that it
 // renames after it `removes` the old one.
-const fs = require('fs');
+const fs = require('node:fs');
 const [mode, counts] = [process.argv[2], {}];
 
-require('net').createServer((socket) => {
+require('node:net').createServer((socket) => {
   socket.on('error', () => {});
   socket.on('data', (line) => {
     const [operation, key] = line.toString().trim().split(' ');

@@ -505,6 +505,11 @@ const brush = ({ place, canvas }, { axis }) => {
   place.addEventListener('pointercancel', release);
 };
 
+const storyData = document.getElementById('story-data');
+const unfolded = storyData
+  ? decoded(storyData.textContent).then((folds) => useFolds(document.getElementById('story'), folds, readView, writeView))
+  : Promise.resolve();
+
 const section = document.getElementById('explore');
 Promise.all([decoded(document.getElementById('run-data').textContent), unfolded]).then(([data]) => {
   for (const hidden of section.querySelectorAll('[hidden]')) hidden.hidden = false;

@@ -3,8 +3,17 @@
 // The rows that one click inserts.
 const BATCH = 200;
 
-const useFolds = (story, folds) => {
+/**
+ * @param {HTMLElement} story
+ * @param {string[][]} folds For each row, the HTML of the rows that it hides.
+ * @param {() => URLSearchParams} readView
+ * @param {(changes: Record<string, string>) => void} writeView
+ */
+// biome-ignore lint/correctness/noUnusedVariables: explore.js calls it
+const useFolds = (story, folds, readView, writeView) => {
+  /** @type {Map<number, HTMLElement>} */
   const opened = new Map();
+  /** @type {(box: HTMLElement, rows: string[]) => void} */
   const insert = (box, rows) => {
     box.insertAdjacentHTML('beforeend', rows.slice(0, BATCH).join(''));
     if (rows.length <= BATCH) return;
@@ -18,39 +27,36 @@ const useFolds = (story, folds) => {
     row.append(more);
     box.append(row);
   };
+  /** @type {(button: HTMLElement, isOpen: boolean) => void} */
   const set = (button, isOpen) => {
-    const { fold } = button.dataset;
+    const fold = Number(button.dataset.fold);
     if (isOpen === opened.has(fold)) return;
     button.setAttribute('aria-expanded', String(isOpen));
     if (!isOpen) {
-      opened.get(fold).remove();
+      opened.get(fold)?.remove();
       opened.delete(fold);
       return;
     }
     const box = Object.assign(document.createElement('div'), { className: 'unfolded' });
     const row = button.closest('.row');
-    if (row.classList.contains('fold')) row.after(box);
-    else row.before(box);
+    if (row?.classList.contains('fold')) row.after(box);
+    else row?.before(box);
     insert(box, folds[fold]);
     opened.set(fold, box);
   };
+  /** @type {NodeListOf<HTMLElement>} */
   const buttons = story.querySelectorAll('button[data-fold]');
   for (const button of buttons) {
     button.addEventListener('click', () => {
-      set(button, !opened.has(button.dataset.fold));
+      set(button, !opened.has(Number(button.dataset.fold)));
       writeView({ open: [...opened.keys()].join('.') });
     });
   }
   const restore = () => {
     const open = (readView().get('open') ?? '').split('.');
-    for (const button of buttons) set(button, open.includes(button.dataset.fold));
+    for (const button of buttons) set(button, open.includes(String(button.dataset.fold)));
   };
   // A link to a section of the page closes nothing.
   addEventListener('hashchange', () => { if (location.hash.includes('=')) restore(); });
   restore();
 };
-
-const storyData = document.getElementById('story-data');
-const unfolded = storyData
-  ? decoded(storyData.textContent).then((folds) => useFolds(document.getElementById('story'), folds))
-  : Promise.resolve();

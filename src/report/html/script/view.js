@@ -2,7 +2,11 @@
 
 const readView = () => new URLSearchParams(location.hash.includes('=') ? location.hash.slice(1) : '');
 
-// An empty value removes its key. This adds no entry to the browser's history.
+/**
+ * An empty value removes its key. This adds no entry to the browser's history.
+ * @param {Record<string, string>} changes
+ */
+// biome-ignore lint/correctness/noUnusedVariables: explore.js calls it
 const writeView = (changes) => {
   const view = readView();
   for (const [key, value] of Object.entries(changes)) {
@@ -14,7 +18,8 @@ const writeView = (changes) => {
 
 // A link to a moment keeps the open folds.
 document.addEventListener('click', (event) => {
-  const link = event.target.closest('#story a[href^="#"]');
+  const link = event.target instanceof Element && event.target.closest('#story a[href^="#"]');
   const open = readView().get('open');
-  if (link) link.hash = `${link.hash.replace(/&open=.*/, '')}${open ? `&open=${open}` : ''}`;
+  if (!(link instanceof HTMLAnchorElement)) return;
+  link.hash = `${link.hash.replace(/&open=.*/, '')}${open ? `&open=${open}` : ''}`;
 });

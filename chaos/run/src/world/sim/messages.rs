@@ -15,7 +15,7 @@ const LONGEST_TEXT: usize = 200;
 pub(super) struct MessageRecorder {
     messages: Messages,
     /// The position and the bytes of each message under way, by receiver, sender and time of arrival. A busy node
-    /// receives it later. The last number tells a duplicate from its original.
+    /// receives it later. The last number is 1 for a duplicate.
     due: BTreeMap<(NodeId, NodeId, Nanos, usize, usize), Vec<u8>>,
 }
 
