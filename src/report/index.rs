@@ -87,7 +87,7 @@ impl Sink for IndexPage {
             }
             // The runs are over, and these may take minutes.
             CampaignEvent::Examining(_) | CampaignEvent::Shrinking { .. } => {
-                self.update(Duration::ZERO)
+                self.update(Duration::ZERO);
             }
             _ => self.update(self.every),
         }

@@ -12,6 +12,7 @@ const PART: u64 = 256 << 20;
 const GUESSABLE: u64 = 256;
 
 /// The hash that a run may store for a file.
+#[allow(clippy::disallowed_methods, reason = "an edge: it reads the file")]
 pub fn of_file(path: &Path, metadata: &Metadata) -> io::Result<u64> {
     // Neither executable, nor readable by others.
     if metadata.len() <= GUESSABLE && metadata.mode() & 0o177 == 0 {

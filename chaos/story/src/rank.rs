@@ -111,7 +111,7 @@ fn seed_writes(graph: &mut Graph<'_>, said: &FxHashSet<Key>) {
     for call in
         writes.iter().rev().take(2).chain(named().take(2)).chain(named().filter(is_retried).take(3))
     {
-        let score = if is_named(&&call) { 3.5 } else { 2.0 };
+        let score = if is_named(&call) { 3.5 } else { 2.0 };
         seeds
             .extend(call.last.map(|last| (last, if is_retried(&call) { 0.9 } else { 0.7 }, score)));
     }

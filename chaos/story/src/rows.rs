@@ -208,10 +208,10 @@ fn request(graph: &Graph<'_>, call: &Call, position: usize) -> Line {
     let waited = graph.steps[position].time.saturating_sub(call.operation.call);
     match call.attempts.iter().position(|attempt| *attempt == position) {
         Some(earlier @ 1..) => {
-            line.push(styled(Style::Notice, format!("a retry, attempt {}", earlier + 1)))
+            line.push(styled(Style::Notice, format!("a retry, attempt {}", earlier + 1)));
         }
         _ if waited > MILLISECOND * 4 => {
-            line.push(styled(Style::Notice, format!("called {} ago", span(waited))))
+            line.push(styled(Style::Notice, format!("called {} ago", span(waited))));
         }
         _ => {}
     }
@@ -280,7 +280,7 @@ fn effect(graph: &Graph<'_>, steps: &[&Step<'_>]) -> Vec<Line> {
             ));
         }
         Kind::Return(call) => {
-            line.push(styled(Style::Client, completion(graph, &graph.calls[call])))
+            line.push(styled(Style::Client, completion(graph, &graph.calls[call])));
         }
         _ => {}
     }

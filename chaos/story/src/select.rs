@@ -129,7 +129,7 @@ fn arrange(graph: &mut Graph<'_>, best: &[usize], is_last: bool) -> Vec<Row> {
         };
         match groups.iter_mut().rev().take(4).find(is_barrier) {
             Some(group) if group.iter().all(|own| are_alike(graph, &graph.steps[*own], step)) => {
-                group.push(position)
+                group.push(position);
             }
             _ => groups.push(vec![position]),
         }

@@ -95,7 +95,7 @@ struct Memory {
 }
 
 pub(crate) fn replay(graph: &mut Graph<'_>) {
-    let mut states = vec![Rc::new(State::default()); graph.nodes.len()];
+    let mut states = Vec::from_iter(graph.nodes.iter().map(|_| Rc::new(State::default())));
     let mut memory = Memory { entries: entries(graph), ..Memory::default() };
     for position in 0..graph.steps.len() {
         let mut step = std::mem::take(&mut graph.steps[position]);

@@ -75,7 +75,7 @@ impl World for TrialWorld<'_> {
 
     fn record_unless(&self, plan: &Plan, execution: Recorded, stop: &dyn Fn() -> bool) -> Recorded {
         self.record_shown(plan, execution, stop, &|status, time| {
-            self.show_status(plan, status, time)
+            self.show_status(plan, status, time);
         })
     }
 

@@ -18,6 +18,7 @@ use chaos::diagnostic::{Diagnostic, Severity};
 use chaos::experiment::verification::Milestone;
 use chaos::finding::Signature;
 use chaos::plan::Property;
+use chaos::plan::Size;
 use chaos::text;
 use chaos::text::Paint;
 use chaos_os::sync::lock;
@@ -198,6 +199,19 @@ impl Terminal {
         Ok(())
     }
 
+    fn shrinking(&mut self, run: &RunRecord, size: Option<Size>) -> io::Result<()> {
+        let run = words::recorded(run, self.progress.several().is_some());
+        if self.is_test {
+            self.progress.follow_up(format!("looking for the cause of {run}"));
+            return self.say(&format!("looking for the cause of {run}"));
+        }
+        self.progress.shrinking(&run, size);
+        if size.is_none() {
+            self.say(&format!("shrinking {run}"))?;
+        }
+        Ok(())
+    }
+
     fn shrunk(&mut self, shrunk: &ShrunkRun) -> io::Result<()> {
         let replay = text::one_line(&shrunk.replay);
         match shrunk.rate {
@@ -223,7 +237,7 @@ impl Terminal {
             self.failed += 1;
             match self.failed {
                 ..=REPORTED_AT_ONCE => {
-                    self.say(&over(run, self.progress.several().is_some(), ""))?
+                    self.say(&over(run, self.progress.several().is_some(), ""))?;
                 }
                 failed if failed == REPORTED_AT_ONCE + 1 => {
                     self.say("more failures are in the summary at the end")?;
@@ -339,18 +353,7 @@ impl Sink for Terminal {
                 let run = words::recorded(run, self.progress.several().is_some());
                 self.say(&format!("the failure of {run} {needs}"))?;
             }
-            CampaignEvent::Shrinking { run, .. } if self.is_test => {
-                let run = words::recorded(run, self.progress.several().is_some());
-                self.progress.follow_up(format!("looking for the cause of {run}"));
-                self.say(&format!("looking for the cause of {run}"))?;
-            }
-            CampaignEvent::Shrinking { run, size } => {
-                let run = words::recorded(run, self.progress.several().is_some());
-                self.progress.shrinking(&run, *size);
-                if size.is_none() {
-                    self.say(&format!("shrinking {run}"))?;
-                }
-            }
+            CampaignEvent::Shrinking { run, size } => self.shrinking(run, *size)?,
             CampaignEvent::Shrunk(shrunk) => self.shrunk(shrunk)?,
             CampaignEvent::Interrupted => self.say("interrupted: stopping the runs in progress")?,
             CampaignEvent::Ended(end) => return self.finish(end),

@@ -182,7 +182,7 @@ impl Node for BullyNode {
         }
         match &self.role {
             Role::Checking { missing, .. } => {
-                all.push(("miss the leader".to_owned(), listed(missing)))
+                all.push(("miss the leader".to_owned(), listed(missing)));
             }
             Role::Claiming { promised, .. } => all.push(("promises".to_owned(), listed(promised))),
             Role::Leader(leadership) => {

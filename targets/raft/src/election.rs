@@ -117,7 +117,7 @@ impl RaftNode {
                 self.count(ctx);
             }
             Role::Candidate(votes) if votes.won(quorum) => {
-                self.become_leader(ctx, votes.granted().to_vec())
+                self.become_leader(ctx, votes.granted().to_vec());
             }
             Role::Follower(_) | Role::PreCandidate(_) | Role::Candidate(_) | Role::Leader(_) => {}
         }

@@ -93,7 +93,7 @@ impl fmt::Display for Violation {
         writeln!(f, "{}", self.sentence)?;
         match &self.needed {
             Some(needed) if self.states.is_empty() => {
-                writeln!(f, "  its result requires the state {needed}")?
+                writeln!(f, "  its result requires the state {needed}")?;
             }
             Some(needed) => {
                 let possible = Possible(&self.states);
