@@ -100,7 +100,7 @@ fn the_probe_adds_no_element_twice_even_if_a_response_is_lost_or_late() {
         let unique = "grep -qsx $2 k? && touch broken; [ -e broken ] && exit 1; echo $2 >> $1";
         let home = file_set(&format!("{unique}; mkdir once && {first_response}; echo OK"), "");
         run(&home).code(0);
-        let ended = home.chaos(&["run", "w.yaml", "--no-shrink", "--seed=1"]);
+        let ended = home.chaos(&["run", "w.yaml", "--no-shrink", "--seed=1", "--write-through"]);
         assert!(home.path().join("k0").exists() && !home.path().join("broken").exists(), "{ended}");
     }
 }

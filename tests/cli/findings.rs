@@ -248,7 +248,8 @@ fn half_a_fix_fails_a_verification_and_a_whole_one_states_its_limits() {
     {
         assert!(half.words().contains(text), "{half}");
     }
-    let [refuted, shrinking] = ["not fixed: ", "shrinking "].map(|text| half.err.find(text));
+    let [refuted, shrinking] =
+        ["that is the same failure", "shrinking "].map(|text| half.err.find(text));
     assert!(refuted.is_some() && refuted < shrinking, "{half}");
     home.write("edit", "right");
     let fixed = home.uncached(command, &[]).code(0);

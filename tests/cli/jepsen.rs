@@ -22,6 +22,11 @@ fn run(home: &Home) -> Ended {
     home.uncached("run w.yaml --exact --seed 1 -j 1 --no-shrink --no-regressions --keep", &[])
 }
 
+/// A failed campaign prints its statistics only then.
+fn run_verbose(home: &Home) -> Ended {
+    home.uncached("run w.yaml --exact --seed 1 -j 1 --no-shrink --no-regressions --keep -v", &[])
+}
+
 fn saved(home: &Home, file: &str) -> String {
     fs::read_to_string(home.campaign("reports").join("runs/1").join(file)).unwrap()
 }
@@ -210,7 +215,7 @@ steps: [inject: { fault: { command: { run: touch broken, restart: true, lasts: 1
         ),
         (format!(r#"socket.gethostbyname("n1"); assert not {is_broken}"#), 2, "client-exits"),
     ] {
-        let ended = run(&store(&program(&habit), keys)).code(code);
+        let ended = run_verbose(&store(&program(&habit), keys)).code(code);
         assert!(ended.words().contains(said) && ended.words().contains("1 restart"), "{ended}");
     }
 }
@@ -227,7 +232,7 @@ fn same_set_reads_each_node_that_serves() {
 nodes: 2\nkeys: 1\nrate: 10/s\noperations: { add: 1 }\nfaults: []\nchecks: [same-set]\nsettle: 100ms");
         home.write("add", "echo $2 >> $1");
         home.write("read", &format!("case $2 in n1) f='{at_n1}';; *) f='{at_n2}';; esac; touch $1; all=$(${{f:-cat}} $1) && echo [$all] | tr ' ' ,"));
-        let ended = run(&home);
+        let ended = run_verbose(&home);
         assert_eq!(ended.words().contains("✗ same-set"), code == 1, "{ended}");
         assert!(
             ended.words().contains(if code == 0 { "✓ same-set" } else { "same-set (" }),
@@ -247,7 +252,7 @@ nodes: 2\nkeys: 1\nrate: 10/s\noperations: { add: 1 }\nfaults: []\nchecks: [same
         home.write("add", "echo $1 >> set; : > asked");
         home.write("read-n1", "touch set; echo [$(cat set)] | tr ' ' ,");
         home.write("read-n2", &format!("echo >> asked; {at_n2}"));
-        let ended = run(&home);
+        let ended = run_verbose(&home);
         assert_eq!(ended.words().contains("✗ same-set"), code == 1, "{ended}");
         assert!(
             ended.words().contains(if code == 0 { "✓ same-set" } else { "same-set (" })

@@ -117,7 +117,7 @@ fn repeated_kills_neither_lose_nor_repeat_runs() {
     assert_eq!(ended.replay().split("runs/").next().map(|line| line.contains(&folder)), Some(true));
     assert_eq!(lines(&home.campaign("whole")), lines(&campaign), "{whole}");
     same_folders(&home.campaign("whole"), &campaign);
-    let again = home.chaos(&["run", "--resume", &folder]).code(1);
+    let again = home.chaos(&["run", "--resume", &folder, "-v"]).code(1);
     let all = format!("{} runs", kills * 120);
     assert!(again.out.replace(',', "").contains(&all), "{again}");
     assert_eq!(lines(&home.campaign("whole")), lines(&campaign), "nothing was left to do");

@@ -29,7 +29,7 @@ const STANDBY: &str = "  leader: 'leader of term (\\d+)'\nnodes: 2\nfaults: [pau
 
 #[test(slow, needs(Kernel, Python))]
 fn a_leader_stays_silent_until_a_slow_standby_takes_over() {
-    let found = run("standby 1", STANDBY, "-n 4").code(1);
+    let found = run("standby 1", STANDBY, "-n 4 -v").code(1);
     assert!(found.err.contains("(patterns): election-safety violated"), "{found}");
     let fixed = run("standby 2", STANDBY, "-n 4").code(0);
     assert!(fixed.out.contains("caused   1 failover"), "{fixed}");
@@ -49,13 +49,13 @@ fn a_stuck_replica_needs_a_drill_which_leaves_it_alive() {
     let found = run("stuck", keys, "-n 3").code(1);
     assert!(found.out.contains("3 of 3 runs"), "{found}");
     let sound = run("sound", keys, "-n 1").code(0);
-    assert!(sound.out.contains("1 drill") && !sound.out.contains("no-drill"), "{sound}");
+    assert!(sound.out.contains("1 further kill") && !sound.out.contains("no-drill"), "{sound}");
 }
 
 #[test(slow, needs(Kernel, Python))]
 fn a_pattern_that_waits_in_vain_for_a_stuck_replica_is_repeated_with_a_drill() {
     let keys = "nodes: 3\nfaults: [kill: {}]";
-    let found = run("stuck-n3", keys, "-n 12 --fail-fast").code(1);
+    let found = run("stuck-n3", keys, "-n 12 --fail-fast -v").code(1);
     assert!(found.err.contains("(drill): recovery violated"), "{found}");
     run("sound", keys, "-n 3").code(0);
 }
@@ -108,7 +108,7 @@ target:
         ));
         home.write("lease.py", include_str!("patterns/lease.py"));
         let ended =
-            home.uncached("run w.yaml --exact --seed 1 -n 4 -j 1 --no-shrink", &[]).code(code);
+            home.uncached("run w.yaml --exact --seed 1 -n 4 -j 1 --no-shrink -v", &[]).code(code);
         assert!(ended.out.contains(" failover") && !ended.out.contains("no-failover"), "{ended}");
     }
 }
@@ -143,7 +143,7 @@ fn with_planted(server: &str, sources: &str, bug: &str) -> Home {
 #[test(slow, needs(Kernel))]
 fn a_saved_pattern_shrinks_to_a_script() {
     let home = with_planted("raft", "raft/*.c", "local-read");
-    let found = search(&home, "-n 3").code(1);
+    let found = search(&home, "-n 3 -v").code(1);
     let run =
         found.err.lines().find_map(|line| line.strip_prefix("run ")?.split_once(" (patterns)"));
     let folder = home.campaign("reports").join("runs").join(run.expect("a pattern fails").0);
@@ -154,7 +154,7 @@ fn a_saved_pattern_shrinks_to_a_script() {
 
 #[test(slow, needs(Kernel))]
 fn churn_shows_a_write_that_was_redirected_and_still_committed() {
-    let found = planted("raft", "raft/*.c", "waiter-redirected", "-n 12 --fail-fast").code(1);
+    let found = planted("raft", "raft/*.c", "waiter-redirected", "-n 12 --fail-fast -v").code(1);
     assert!(found.err.contains("(patterns): linearizable violated"), "{found}");
     planted("raft", "raft/*.c", "none", "-n 3").code(0);
 }
@@ -163,7 +163,7 @@ fn churn_shows_a_write_that_was_redirected_and_still_committed() {
 fn a_crash_loop_interrupts_a_compaction_and_then_its_recovery() {
     let sources = "storage/compaction.c storage/server.c storage/records.c";
     let found =
-        planted("compaction", sources, "old-log-removed-first", "-n 60 --fail-fast").code(1);
+        planted("compaction", sources, "old-log-removed-first", "-n 60 --fail-fast -v").code(1);
     assert!(found.err.contains("(patterns): linearizable violated"), "{found}");
     planted("compaction", sources, "none", "-n 8").code(0);
 }

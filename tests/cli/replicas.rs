@@ -127,7 +127,7 @@ nodes: 2
 duration: 500ms
 faults: []"
         ));
-        let ended = home.uncached("run w.yaml --exact --seed 1 --no-shrink", &[]).code(1);
+        let ended = home.uncached("run w.yaml --exact --seed 1 --no-shrink -v", &[]).code(1);
         assert!(ended.out.contains(&format!("✗ {violated}")), "{ended}");
         assert_eq!(ended.words().contains("election-safety (2 elections)"), term != "7", "{ended}");
     }

@@ -53,7 +53,8 @@ fn run(home: &Home, flags: &str) -> Ended {
 fn a_kill_between_two_renames_is_found_and_kept_as_a_regression() {
     let home = home(false);
     let found =
-        run(&home, "--seed 1 -n 200 --fail-fast --no-shrink --keep-regressions --out out").code(1);
+        run(&home, "--seed 1 -n 200 --fail-fast --no-shrink --keep-regressions --out out -v")
+            .code(1);
     assert!(found.err.contains("(child of "), "{found}");
     let runs = home.campaign("out").join("runs");
     let faults = fs::read_to_string(runs.join(&names(&runs)[0]).join("faults.jsonl")).unwrap();

@@ -131,11 +131,11 @@ pub(super) fn describe(
     ]) {
         return vec![format!("{cause} rules out the list of situations")];
     }
-    let has_timing = workload
-        .faults
-        .iter()
-        .filter(|source| !workload.implied_faults.contains(&source.kind))
-        .any(|source| source.waits() || !source.has_default_length || !source.has_default_interval);
+    // Some default faults have a timing of their own, which the user did not write.
+    let has_timing = workload.implied_faults.is_empty()
+        && workload.faults.iter().any(|source| {
+            source.waits() || !source.has_default_length || !source.has_default_interval
+        });
     let limits = [
         (has_timing.then_some("`every`, `lasts` or `when`"), "other timings of its fault"),
         (of_episodes(workload), "fault sequences"),

@@ -241,7 +241,8 @@ mod tests {
         fn no_text_grows(text in r#"(\{"|":|"kind":"|[{}\[\],"\\é a*$]|10:11:12){0,16}"#) {
             prop_assert!(shortened(&[&text])[0].len() <= text.len());
             prop_assert!(without_time(&text).len() <= text.len());
-            prop_assert!(with_short_ids(&text.replace('a', "abcdef0123456")).len() <= 13 * text.len());
+            let ids = text.replace('a', "abcdef0123456");
+            prop_assert!(with_short_ids(&ids).len() <= ids.len());
         }
     }
 }
