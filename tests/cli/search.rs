@@ -65,7 +65,7 @@ fn a_kill_between_two_renames_is_found_and_kept_as_a_regression() {
     let again = run(&home, "--seed 900 -n 1 --no-shrink").code(1);
     assert!(again.out.contains("1 still failing"), "{again}");
     set_server(&home, true);
-    let fixed = run(&home, "--seed 900 -n 1").code(0);
+    let fixed = run(&home, "--seed 900 -n 1 -v").code(0);
     assert!(
         fixed.out.contains("0 still failing") && fixed.out.contains("0 of 1 single outage"),
         "{fixed}"
