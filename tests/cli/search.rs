@@ -67,7 +67,8 @@ fn a_kill_between_two_renames_is_found_and_kept_as_a_regression() {
     set_server(&home, true);
     let fixed = run(&home, "--seed 900 -n 1 -v").code(0);
     assert!(
-        fixed.out.contains("0 still failing") && fixed.out.contains("0 of 1 single outage"),
+        fixed.out.contains("0 still failing")
+            && fixed.out.contains("0 of the 1 run with one fault"),
         "{fixed}"
     );
 }
