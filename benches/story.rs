@@ -26,7 +26,7 @@ fn main() -> Result<()> {
         let home = tempfile::tempdir()?;
         let workload = format!(
             "target: {{ name: raft, mutant: deposed-leader-read }}\nnodes: 3\nswarm: false\nduration: {duration}\n\
-             load: {{ rate: 50 }}\nfaults: [isolate: {{ victims: [leader], every: 1s, lasts: 600ms }}]"
+             rate: 50/s\nfaults: [partition: {{ shapes: [leader], every: 1s, lasts: 600ms }}]"
         );
         fs::write(home.path().join("w.yaml"), workload)?;
         let arguments = "run w.yaml --sim --until-fail --seed 1 -j 1 --no-shrink --format json";
