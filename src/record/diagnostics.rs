@@ -3,7 +3,7 @@
 use super::run::{OperationCounts, RunRecord};
 use super::start::{CampaignStart, WorkloadStart};
 use super::totals::{Covered, Part, Runs, Verdicts};
-use chaos::check::{Property, Status};
+use chaos::check::{Property, PropertyExt, Status, Trait};
 use chaos::diagnostic::{Diagnostic, Severity};
 use chaos::finding::Id;
 use chaos::world::WorldKind;
@@ -247,7 +247,7 @@ fn of_totals(workload: &WorkloadStart, part: &Part, runs: &Runs) -> Vec<Diagnost
         }
     }
     for (&property, verdicts) in &part.properties {
-        if Property::OF_KNOWN_OUTCOMES.contains(&property) {
+        if property.has(Trait::NeedsOutcomes) {
             all.extend(of_unknown_outcomes(property, verdicts));
         }
         if verdicts.masked > 0 && verdicts.examined == 0 {
@@ -296,7 +296,7 @@ fn of_acceptance(id: &Id, covered: &Covered) -> Option<Diagnostic> {
     let narrower: Vec<_> = covered.narrower.iter().map(Id::to_string).collect();
     if narrower.len() > 1 && id.property() == Property::NO_CRASH.name() {
         Some(Diagnostic::AcceptedIdAmbiguous { id: id.to_string(), narrower })
-    } else if !narrower.is_empty() {
+    } else if !narrower.is_empty() && id.property() != Property::RECOVERY.name() {
         Some(Diagnostic::AcceptedIdWide { id: id.to_string(), narrower })
     } else {
         let sites = Vec::from_iter(covered.sites.iter().cloned());

@@ -14,12 +14,12 @@ use crate::record::{
     Reported, RunRecord, Sink, State, Tally, Tried,
 };
 use chaos::check::PropertyExt;
+use chaos::check::PropertySchema;
 use chaos::check::{Outcome, Reactions};
 use chaos::diagnostic::Severity;
 use chaos::experiment::verification::Verification;
 use chaos::facts::notes::{Assertion, ServiceKind};
 use chaos::plan::Property;
-use chaos::properties::PropertySchema;
 use schemars::JsonSchema;
 use serde::Serialize;
 use std::io::{self, Write};

@@ -5,6 +5,7 @@
 mod evidence;
 mod limits;
 mod proxy;
+mod rules;
 
 use crate::cli_support::{Ended, Home};
 
@@ -26,6 +27,7 @@ fn run(workload: &str, flags: &str) -> Ended {
     home.write("leader.py", include_str!("defects/leader.py"));
     home.write("habits.py", include_str!("defects/habits.py"));
     home.write("limits.py", include_str!("defects/limits.py"));
+    home.write("rules.py", include_str!("defects/rules.py"));
     home.write("serial.py", include_str!("defects/serial.py"));
     home.write("front.py", include_str!("defects/front.py"));
     home.write("mirror.py", include_str!("defects/mirror.py"));
@@ -118,9 +120,9 @@ fn what_survives_a_dead_peer_must_survive_a_silent_one() {
         run(&server(&format!("mirror.py {timeout}"), TCP, keys), "--exact -n 2")
     };
     let stuck = paused(9999, "").code(1);
-    says(&stuck, "recovery/majority-did-not-serve@network");
+    says(&stuck, "recovery/did-not-serve@network");
     says(&stuck, "look for a call without a timeout");
-    says(&paused(9999, "consistency: eventual").code(1), "recovery/majority-did-not-serve@network");
+    says(&paused(9999, "consistency: eventual").code(1), "recovery/did-not-serve@network");
     let late = paused(40, "checks: [availability]").code(0);
     says(&late, "note[late-failover]");
     says(&late, "note[reaction-missed]");

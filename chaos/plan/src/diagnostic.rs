@@ -6,6 +6,7 @@
 use crate::allowed_loss::AllowedLoss;
 use crate::property::Property;
 use crate::quantities::{count, span};
+use crate::stage::Stage;
 use crate::world_kind::WorldKind;
 use chaos_node::Nanos;
 use chaos_text::text::listed;
@@ -584,6 +585,11 @@ diagnostics! {
     Note "late-recovery" LateRecovery { slowest: Recovery }
     => ("served again {} after the {} ended", span(slowest.time), slowest.described()),
     fix: "Set `recovery` to enforce a limit";
+
+    /// An exact run had not recovered at the end of its wait, so chaos advanced the date by a day and waited again.
+    Note "date-advanced" DateAdvanced { stage: Stage, has_helped: bool }
+    => ("{} {}", if *has_helped { "only a jump of the date by a day ended the wait for" } else { "chaos advances the date by a day, and waits again for" }, stage.awaited()),
+    fix: "Look for a long lease or ban, or set `recovery` to enforce a limit";
 
     /// Runs in real time stopped waiting early, because an exact run or an earlier run had failed alike for the whole time.
     Note "wait-shortened" WaitShortened { limit: Nanos }

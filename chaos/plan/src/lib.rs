@@ -18,6 +18,7 @@ pub mod plan;
 pub mod property;
 pub mod quantities;
 pub mod stack_trace;
+mod stage;
 pub mod targets;
 pub mod testing;
 pub mod validation;

@@ -104,8 +104,6 @@ impl Property {
     /// No node exits by itself.
     pub const NO_CRASH: Property = general("no-crash");
     pub const CONFIRMATION: Property = general("confirmation");
-    /// They limit averages over a run, which depend on its load and on how dense its faults are.
-    pub const OF_RATES: [Property; 2] = [general("stability"), general("efficiency")];
     /// It blames the cluster for any client that waits.
     pub const AVAILABILITY: Property = general("availability");
     /// Only targets with leaders check it.
@@ -123,21 +121,6 @@ impl Property {
     /// Those about the outcome of an election.
     pub const OF_OUTCOME: [Property; 3] =
         [Property::AGREEMENT, Property::TERMINATION, Property::VALIDITY];
-    /// Those that the drain decides.
-    pub const OF_DRAIN: [Property; 3] =
-        [Property::CONFIRMATION, general("queue-delivery"), Property::LOCK_LIVENESS];
-    /// Those that let reads lag, and demand all writes of the final ones.
-    pub const OF_FINAL_READS: [Property; 5] = [
-        Property::EVENTUAL,
-        general("same-set"),
-        general("same-sum"),
-        Property::OFFSETS,
-        Property::TRANSFERS,
-    ];
-    /// Those of them that demand the same state of each node.
-    pub const OF_EACH_NODE: [Property; 2] = [general("same-set"), general("same-sum")];
-    /// Operations with an unknown outcome can leave these nothing to check.
-    pub const OF_KNOWN_OUTCOMES: [Property; 2] = [Property::LOCK_LIVENESS, Property::TRANSFERS];
     /// A lock never has two holders.
     pub const MUTUAL_EXCLUSION: Property = general("mutual-exclusion");
     pub const LOCK_LIVENESS: Property = general("lock-liveness");
@@ -145,21 +128,10 @@ impl Property {
     pub const TRANSFERS: Property = general("transfers");
     /// Two nodes never lead at once.
     pub const ONE_LEADER: Property = general("one-leader");
-    /// Those that forbid two nodes to hold something at once.
-    pub const OF_OVERLAPS: [Property; 2] = [Property::ONE_LEADER, Property::LEASE_EXCLUSIVE];
     pub const LEASE_EXCLUSIVE: Property = general("lease-exclusive");
     pub const PROMISES: Property = general("promises");
     pub const QUEUE_DELIVERY: Property = general("queue-delivery");
     pub const QUEUE_ONCE: Property = general("queue-once");
-    /// Those that compare what was read with what was written.
-    pub const OF_DATA: [Property; 6] = [
-        Property::LINEARIZABLE,
-        Property::WEAKER[0],
-        Property::WEAKER[1],
-        Property::WEAKER[2],
-        general("same-set"),
-        general("same-sum"),
-    ];
     /// Reads are right once the cluster has settled.
     pub const EVENTUAL: Property = general("eventual");
     /// The guarantees that the key `consistency` can put in the place of linearizability.

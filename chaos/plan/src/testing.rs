@@ -25,7 +25,7 @@ pub fn fault(
         attempted: Nanos::from_millis(from),
         applied: Some(Nanos::from_millis(from)),
         ended: Some(Nanos::from_millis(to)),
-        effect: None,
+        effect: Some(String::new()),
     }
 }
 

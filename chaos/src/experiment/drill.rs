@@ -114,7 +114,7 @@ async fn control(lab: &Lab, drill: &Drill, victims: &[NodeSpec]) -> Next {
 }
 
 async fn require(lab: &Lab, plan: Plan, count: usize, passes: fn(&Case) -> bool) -> Next {
-    match lab.shared_control(plan, count, passes).await {
+    match lab.shared_control(Purpose::Control, plan, count, passes).await {
         Some(control) if passes(&control) => Continue(()),
         control => Break(control.and_then(|control| control.execution.trouble.clone())),
     }

@@ -4,11 +4,10 @@
 //! it, the project is watched without faults. If it exits by itself there, its crash or its health proves nothing, and the
 //! plan is executed again with that time before its baseline. All other violations of the run stay.
 
-use super::acceptance::accept;
-use super::lab::{Lab, Purpose};
+use super::excuses::{Excuse, Explanation};
+use super::lab::Purpose;
 use crate::check::Property;
 use crate::check::control::without_faults;
-use crate::diagnostic::Diagnostic;
 use crate::facts::Recorded;
 use crate::facts::notes::{ServiceKind, ServiceState};
 use crate::facts::probe::{Samples, Stage};
@@ -16,14 +15,12 @@ use crate::finding::Case;
 use crate::plan::Plan;
 use chaos_node::{Nanos, NodeId};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::OnceLock;
 
 type States = BTreeMap<NodeId, ServiceState>;
 
 /// The containers of a workload after a long time without faults. Only a campaign that blames one pays for it.
 pub struct Watch {
     plan: Plan,
-    states: OnceLock<States>,
 }
 
 impl Watch {
@@ -33,7 +30,7 @@ impl Watch {
         let mut plan = Plan { clients, checks, duration, ..without_faults(first) };
         plan.baseline.observe =
             first.target.server.as_ref().map_or(Nanos::ZERO, |server| server.patience);
-        Watch { plan, states: OnceLock::new() }
+        Watch { plan }
     }
 
     pub fn time(&self) -> Nanos {
@@ -61,57 +58,36 @@ impl Watch {
         });
         states
     }
-
-    /// The suspects that finish without faults, or all if the experiment was stopped before that is known.
-    async fn jobs(&self, lab: &Lab, case: &Case) -> BTreeSet<NodeId> {
-        let mut suspects = Watch::suspects(case);
-        if !suspects.is_empty()
-            && self.states.get().is_none()
-            && let Some(watched) = lab.execute(Purpose::Watch, self.plan.clone()).await
-        {
-            self.states.get_or_init(|| ServiceState::all(&watched.execution));
-        }
-        if let Some(states) = self.states.get() {
-            let crashed = crashed(&case.execution);
-            suspects.retain(|node, early| {
-                states
-                    .get(node)
-                    .is_some_and(|late| has_finished(early, late, crashed.contains(node)))
-            });
-        }
-        suspects.into_keys().collect()
-    }
 }
 
-/// The run without what it blames on jobs. If no new failure remains, its repetition after the jobs.
-pub(super) async fn without_jobs(lab: &Lab, run: Case, doubts: &mut Vec<Diagnostic>) -> Case {
-    let Some(watch) = &lab.context.watch else { return run };
-    let jobs = watch.jobs(lab, &run).await;
-    if jobs.is_empty() {
-        return run;
-    }
-    let reason = "a job had not finished before the faults began";
-    let mut rest = run.clone().doubting(&explained(&run, &jobs), reason, &lab.context.accepted);
-    rest.failures.retain(|failure| failure.crashed.is_none_or(|node| !jobs.contains(&node)));
-    doubts.extend(accept(lab, &mut rest).await);
-    if rest.open().next().is_some() {
-        return rest;
-    }
-    let mut plan = run.plan.clone();
-    plan.baseline.observe = watch.time();
-    let Some(repetition) = lab.execute(Purpose::AfterJobs, plan).await else { return rest };
-    lab.supersede(&run, &repetition);
-    repetition
-}
+pub(super) const EXCUSE: Excuse = Excuse {
+    purpose: Purpose::Watch,
+    suspects: |run| explained(run, &Watch::suspects(run).into_keys().collect(), false),
+    control: |_, context| Some(context.watch.as_ref()?.plan.clone()),
+    explains: |run, watched| {
+        let (late, crashed) = (ServiceState::all(&watched.execution), crashed(&run.execution));
+        let mut jobs = Watch::suspects(run);
+        jobs.retain(|node, early| {
+            late.get(node).is_some_and(|late| has_finished(early, late, crashed.contains(node)))
+        });
+        let (jobs, mut plan) = (BTreeSet::from_iter(jobs.into_keys()), run.plan.clone());
+        plan.baseline.observe = watched.plan.baseline.observe;
+        (!jobs.is_empty()).then(|| Explanation {
+            only: Some((explained(run, &jobs, true), jobs)),
+            repetition: Some(plan),
+            ..Explanation::new("a job had not finished before the faults began")
+        })
+    },
+};
 
-/// The properties that only these jobs violate, or that follow from that.
-fn explained(run: &Case, jobs: &BTreeSet<NodeId>) -> Vec<Property> {
+/// The properties that these jobs violate, with `alone` only if no other node does, and those that follow from that.
+fn explained(run: &Case, jobs: &BTreeSet<NodeId>, alone: bool) -> Vec<Property> {
     let mut properties = Vec::new();
     for (property, nodes) in [
         (Property::NO_CRASH, crashed(&run.execution)),
         (Property::HEALTH, unhealthy(&run.execution)),
     ] {
-        if !nodes.is_empty() && nodes.is_subset(jobs) {
+        if !nodes.is_disjoint(jobs) && (!alone || nodes.is_subset(jobs)) {
             properties.push(property);
         }
     }

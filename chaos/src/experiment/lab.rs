@@ -56,6 +56,10 @@ pub enum Purpose {
     AfterJobs,
     /// The machine stalled during the run. A scheduler executes this with few others.
     AfterStall,
+    /// The baseline sends as few requests as it can, because its usual ones may have used up a quota.
+    FewerProbes,
+    /// A node has exited during the first boot, so the cluster boots with another seed.
+    AnotherBoot,
     /// The victims of a fault stay absent until the cluster serves without them.
     Drill,
     /// A few writes, and then a long time without a request.
@@ -265,6 +269,7 @@ impl Lab {
     /// each plan. Later runs log that result as theirs, so their records do not depend on which run came first.
     pub(super) async fn shared_control(
         &self,
+        purpose: Purpose,
         plan: Plan,
         count: usize,
         passes: fn(&Case) -> bool,
@@ -274,10 +279,10 @@ impl Lab {
         let key =
             format!("{} {:?}", plan.fingerprint(), (&plan.boot, &plan.machine, &plan.baseline));
         if let Some(control) = known().get(&key) {
-            self.log(Purpose::Control, control);
+            self.log(purpose, control);
             return Some(control.clone());
         }
-        let mut controls = self.series(Purpose::Control, count, move |_| plan.clone());
+        let mut controls = self.series(purpose, count, move |_| plan.clone());
         let control = loop {
             let (number, control) = controls.next().await?;
             if number + 1 == count || !passes(&control) {
@@ -297,6 +302,13 @@ impl Lab {
     /// One trial. None if the experiment was stopped.
     pub(super) async fn execute(&self, purpose: Purpose, plan: Plan) -> Option<Case> {
         Some(self.series(purpose, 1, move |_| plan.clone()).next().await?.1)
+    }
+
+    /// Executes a plan that gives a run its verdict instead. None if the experiment was stopped.
+    pub(super) async fn repeat(&self, purpose: Purpose, run: &Case, plan: Plan) -> Option<Case> {
+        let repetition = self.execute(purpose, plan).await?;
+        self.supersede(run, &repetition);
+        Some(repetition)
     }
 
     pub(super) fn report(&self, milestone: Milestone) {

@@ -2,13 +2,13 @@
 //!
 //! | question | module |
 //! | --- | --- |
-//! | Is the program to blame, or the workload? | [`control`], `jobs`, `expiry` |
+//! | Is the program to blame, or the test? | `excuses`, `jobs`, [`control`] |
 //! | Would the checks notice a loss of data? | [`wipe`] |
 //! | How long may its values be? | [`values`] |
 //! | Is a cluster that stopped serving late, or stuck? | `drill` |
 //! | Is it as fast as before the faults? | `throughput` |
 //! | Does a buffer hide a forbidden line? | `terminal` |
-//! | Was it late only because the machine stalled? | `stall` |
+//! | Is it unknown only because of a stall, a quota or its boot? | `repetition` |
 //! | Which faults does a failure need? | [`needs`] |
 //! | Is it a finding that the workload accepts? | `acceptance` |
 //! | How often does it occur, and is it fixed? | [`measurement`], [`verification`] |
@@ -26,18 +26,17 @@
 //! * An experiment that is stopped from outside concludes that it is unfinished.
 
 mod acceptance;
-mod blame;
 pub mod control;
 mod drill;
-mod expiry;
+mod excuses;
 pub mod growth;
 mod jobs;
 mod lab;
 pub mod measurement;
 pub mod needs;
 mod rate;
+mod repetition;
 mod spent;
-mod stall;
 mod terminal;
 #[cfg(test)]
 mod tests;
@@ -52,8 +51,8 @@ mod witness;
 pub use jobs::Watch;
 pub use lab::{Conclusion, Context, Experiment, Lab, Logged, Purpose, Trial, TrialId};
 pub use rate::Rate;
+pub use repetition::is_only_stalled;
 pub use spent::{Probe, Spent};
-pub use stall::is_only_stalled;
 pub use throughput::backlog_pace;
 pub use verdict::{Examined, examine};
 pub use witness::Witness;

@@ -3,7 +3,7 @@
 //! Nearly every runtime flushes each line that it writes to a terminal. Nodes have none by default, because loggers change
 //! their format for it. So a trial with a terminal never makes its run valid, and the warning stays.
 
-use super::control::Doubt;
+use super::excuses::{Excuse, Explanation};
 use super::lab::{Lab, Purpose};
 use super::spent::Probe;
 use super::vary::on_behalf_of;
@@ -33,21 +33,15 @@ fn with_terminal(run: &Case) -> Option<Plan> {
 }
 
 /// A node that seems to lead or to follow wrongly may only have its latest line in a buffer.
-pub(super) async fn control(lab: &Lab, run: &Case) -> Option<Doubt> {
-    let properties =
-        Vec::from_iter(OF_ROLES.into_iter().filter(|property| run.violates(*property)));
-    if properties.is_empty() {
-        return None;
-    }
-    let plan = on_behalf_of(&run.plan, "terminal", with_terminal(run)?);
-    let trial = lab.execute(Purpose::Terminal, plan).await?;
-    let reason = "lines of the log may be missing, and the run passes with a terminal: add `terminal: true` to the target";
-    (trial.status() == Status::Valid).then(|| Doubt {
-        properties,
-        reason: reason.to_owned(),
-        diagnostic: None,
-    })
-}
+pub(super) const EXCUSE: Excuse = Excuse {
+    purpose: Purpose::Terminal,
+    suspects: |run| OF_ROLES.into_iter().filter(|property| run.violates(*property)).collect(),
+    control: |run, _| Some(on_behalf_of(&run.plan, "terminal", with_terminal(run)?)),
+    explains: |_, trial| {
+        let reason = "lines of the log may be missing, and the run passes with a terminal: add `terminal: true` to the target";
+        (trial.status() == Status::Valid).then(|| Explanation::new(reason))
+    },
+};
 
 /// Looks for forbidden lines that a valid run may have kept in a buffer.
 pub(super) async fn probe(lab: &Lab, run: &Case) -> Option<()> {

@@ -245,7 +245,7 @@ fn a_slow_job_excuses_only_its_own_crash() {
     for (program, expected, status) in table {
         let watch = Some(Watch::new(&of_server("")));
         let context = Arc::new(Context { watch, ..Context::new(WorldKind::Processes) });
-        for watches in [1, 0] {
+        for _ in 0..2 {
             let conclusion = examined(of_server("kill"), program, &context);
             assert_eq!(
                 (&*summary(&conclusion), conclusion.value.case.status()),
@@ -253,7 +253,7 @@ fn a_slow_job_excuses_only_its_own_crash() {
             );
             assert_eq!(
                 conclusion.trials.iter().filter(|trial| trial.purpose == Purpose::Watch).count(),
-                watches
+                1
             );
         }
     }
@@ -278,7 +278,7 @@ fn a_refusal_is_blamed_on_the_faults_only_if_its_control_passes() {
     let table: [(Program, &str, Status); 4] = [
         (
             |plan| full_if(has(plan, "kill"), durable(plan)),
-            "recovery/stopped-working@restart",
+            "recovery/did-not-serve@restart",
             Status::Invalid,
         ),
         (|plan| full_if(true, durable(plan)), "refused-without-faults", Status::Unknown),
@@ -339,12 +339,8 @@ fn an_outage_under_a_pause_gets_a_drill_only_if_a_kill_is_survived() {
         (|plan| cluster([false, false], plan), "", 1),
         (|plan| cluster([true, true], plan), "", 3),
         // The steps leave a replica stuck.
-        (
-            |plan| cluster([plan.script.is_empty(), true], plan),
-            "recovery/majority-did-not-serve@network",
-            4,
-        ),
-        (|plan| cluster([true, false], plan), "recovery/majority-did-not-serve@network", 3),
+        (|plan| cluster([plan.script.is_empty(), true], plan), "recovery/did-not-serve@network", 4),
+        (|plan| cluster([true, false], plan), "recovery/did-not-serve@network", 3),
     ];
     let mut plan =
         Plan { nodes: 3, script: vec![ScriptStep::new(0, Act::Heal)], ..of_server("pause") };

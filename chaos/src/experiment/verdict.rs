@@ -3,8 +3,9 @@
 //! A trial that passes never clears a violation, and a trial with a new failure fails it. So the record of a run has its whole
 //! result, and shards, `--resume` and `--fail-fast` need to know nothing about trials.
 
-use super::blame::settle;
+use super::excuses::{awaited, settle};
 use super::lab::{Lab, Purpose};
+use super::repetition;
 use super::verification::{Claim, Verification, verify};
 use crate::check::{Property, Status};
 use crate::diagnostic::Diagnostic;
@@ -29,8 +30,14 @@ impl Claim {
 pub async fn examine(lab: Lab, run: Case, claim: Option<Claim>) -> Examined {
     let accepted = &lab.context.accepted;
     lab.learn(&run);
-    let (run, repeated) = super::stall::repeat(&lab, run).await;
+    let (run, repeated) = repetition::after_stall(&lab, run).await;
+    let run = repetition::after_boot(&lab, run).await;
     let (mut case, mut diagnostics) = settle(&lab, run).await;
+    if let Some(plan) = repetition::with_fewer_probes(&case)
+        && let Some(repetition) = lab.repeat(Purpose::FewerProbes, &case, plan).await
+    {
+        (case, diagnostics) = settle(&lab, repetition).await;
+    }
     diagnostics.extend(repeated);
     let (mut verification, mut failed) = (None, Vec::new());
     if let Some(claim) = claim.filter(|claim| claim.survives(&case)) {
@@ -53,9 +60,9 @@ pub async fn examine(lab: Lab, run: Case, claim: Option<Claim>) -> Examined {
     for (purpose, trial) in lab.kept() {
         let trial = match purpose {
             // These were settled with the run itself.
-            Purpose::Run | Purpose::AfterJobs | Purpose::Expiry => continue,
+            Purpose::Run | Purpose::AfterJobs | Purpose::FewerProbes | Purpose::Expiry => continue,
             Purpose::Control => {
-                let awaited = super::control::awaited(&trial);
+                let awaited = awaited(&trial);
                 trial.doubting(&awaited, "a control has no faults", accepted)
             }
             _ => trial,

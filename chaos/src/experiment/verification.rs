@@ -7,8 +7,7 @@
 //! 4. So do runs with the finding's faults at the [I/O points that the fix has added](PointSearch).
 //! 5. So do the [new runs](Claim::judge_new_run) of the campaign around it.
 
-use super::blame::settle;
-use super::control::without_faults;
+use super::excuses::{settle, without_faults};
 use super::lab::{Lab, Purpose};
 use super::measurement::{MAX_INCONCLUSIVE, TrialResult};
 use super::rate::{MAX_PASSES, Rate};

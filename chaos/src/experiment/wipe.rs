@@ -4,7 +4,7 @@
 
 use super::lab::{Lab, Purpose};
 use crate::check::control::without_faults;
-use crate::check::{Property, Verdict, foremost};
+use crate::check::{Property, PropertyExt, Trait, Verdict, foremost};
 use crate::diagnostic::Diagnostic;
 use crate::faults::NodeSpec;
 use crate::faults::wipe::Wipe;
@@ -113,9 +113,8 @@ fn is_about_nodes(property: Property) -> bool {
         Property::SCRIPT,
         Property::ASSERTIONS,
     ];
-    [&others[..], &Property::OF_OUTCOME, &Property::OF_PROMISES, &Property::OF_RATES]
-        .iter()
-        .any(|group| group.contains(&property))
+    let groups = [&others[..], &Property::OF_OUTCOME, &Property::OF_PROMISES];
+    property.has(Trait::LimitsRate) || groups.iter().any(|group| group.contains(&property))
 }
 
 /// None if a check has noticed the loss.

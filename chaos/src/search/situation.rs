@@ -86,8 +86,10 @@ pub(super) struct Episode {
     pub lasts: Nanos,
     /// The point for which the fault waits from its moment on.
     pub watch: Option<Watch>,
-    /// The crash that follows a disk error.
+    /// The crash that shows what the fault has kept from being saved.
     pub crash: Option<Fault>,
+    /// Whether the fault has already caused a violation, which must not keep the run from that crash.
+    pub is_suspect: bool,
     /// Whether the victim is afterwards part of the only majority.
     pub needs_victim: bool,
 }
@@ -181,6 +183,7 @@ impl Situation {
             lasts: if listed.is_long { offbeat(listed.lasts, seed) } else { listed.lasts },
             watch: None,
             crash: crash.map(|crash| crash.form().clone()),
+            is_suspect: state.is_suspect(listed),
             needs_victim: false,
         }
     }

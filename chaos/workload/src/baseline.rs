@@ -2,15 +2,18 @@
 
 use super::Workload;
 use super::script::Numbers;
-use chaos_check::check::PropertyExt;
+use chaos_check::check::{PropertyExt, Trait};
 use chaos_node::behaviour::{Api, is_idempotent};
 use chaos_node::{Nanos, NodeId, Operation, Rng, is_compare_and_set};
+use chaos_plan::facts::probe::Stage;
 use chaos_plan::plan::server::ClientRules;
 use chaos_plan::plan::{Baseline, Plan, Property, Silence};
 
 /// The most values that one operation writes: those of a transaction.
 pub const VALUES_PER_OPERATION: u64 = 4;
 
+/// How often in a row an operation must succeed to count as reliable.
+const STREAK: u32 = 5;
 /// The most concurrent reads of a baseline.
 const CONCURRENCY: u8 = 8;
 
@@ -39,16 +42,18 @@ pub(super) fn of(plan: &Plan, workload: &Workload) -> Baseline {
     // Known systems start empty.
     let may_have_data = plan.target.server.is_some()
         && Api::of(&workload.profile).probe.is_some()
-        && plan.checks.iter().any(|check| Property::OF_DATA.contains(check));
+        && plan.checks.iter().any(|check| check.has(Trait::ComparesData));
     Baseline {
         survives_death: false,
+        can_boot: false,
+        streak: if compares { STREAK } else { 0 },
         awaits_convergence: overtime.is_some()
             && workload.default_settle.is_some()
-            && plan.checks.iter().any(|check| Property::OF_FINAL_READS.contains(check)),
+            && plan.checks.iter().any(|check| check.stage() == Some(Stage::Convergence)),
         tries_each_node: plan.serving() > 1
             && !plan.read_each_node
             && workload.sampling.has_final_checks()
-            && plan.checks.iter().any(|check| Property::OF_EACH_NODE.contains(check)),
+            && plan.checks.iter().any(|check| check.has(Trait::OfEachNode)),
         silence: silence(plan, workload),
         ignores_roles: false,
         starts_empty: false,

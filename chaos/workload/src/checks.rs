@@ -21,6 +21,7 @@ pub(super) fn properties(
     profile: &Profile,
     target: &TargetPlan,
 ) -> Result<Vec<Property>, Diagnostic> {
+    let script = file.steps.is_some().then_some(Property::SCRIPT);
     let mut checks = file.checks.clone().unwrap_or_else(|| {
         let own = of_profile(file, profile, target).into_iter();
         let own = own.filter(|it| target.program.is_none() || !Property::OF_PROMISES.contains(it));
@@ -30,7 +31,7 @@ pub(super) fn properties(
         // A drill leaves nodes dead.
         let ends_whole = [&file.drill, &file.tour].into_iter().flatten().all(|it| !it.value);
         let own = own.chain((target.has_containers() && ends_whole).then_some(Property::HEALTH));
-        let own = own.chain(file.steps.is_some().then_some(Property::SCRIPT));
+        let own = own.chain(script);
         own.chain(target.server.is_some().then_some(Property::ASSERTIONS)).collect()
     });
     let efficiency = file.messages_per_operation.map(|_| known("efficiency"));
@@ -41,7 +42,7 @@ pub(super) fn properties(
     let is_lossy = file.at_most_once.as_ref().is_some_and(|key| key.value);
     let once =
         (is_lossy && checks.contains(&Property::QUEUE_DELIVERY)).then_some(Property::QUEUE_ONCE);
-    for implied in [efficiency, invariants, refusals, suite, once].into_iter().flatten() {
+    for implied in [script, efficiency, invariants, refusals, suite, once].into_iter().flatten() {
         checks.extend(Some(implied).filter(|it| !checks.contains(it)));
     }
     weaken(document, file.consistency.as_ref(), checks)
@@ -70,7 +71,8 @@ pub(super) fn former(check: Property, workload: &Workload) -> Option<Property> {
         Some(check)
     } else {
         let is_new = [Property::LOCK_LIVENESS, Property::TRANSFERS].contains(&check)
-            || (check == Property::ELECTION_SAFETY && lacks_model);
+            || (check == Property::ELECTION_SAFETY && lacks_model)
+            || (check == Property::SCRIPT && !requested.is_empty());
         (!is_new).then_some(check.predecessor())
     }
 }

@@ -4,7 +4,7 @@ use super::modes::Mode;
 use super::script::Steps;
 use super::target::TargetFile;
 use super::variants::VariantFile;
-use chaos_check::properties::PropertySchema;
+use chaos_check::check::PropertySchema;
 use chaos_plan::faults::{DefaultFaults, FaultFile};
 use chaos_plan::notation::units::{OneOf, Rate, Time, ValueSize};
 use chaos_plan::notation::{LinksFile, Location, Spanned};
@@ -142,7 +142,7 @@ pub(super) struct File {
     /// `monotonic-reads`, or a list of those. The last two include `eventual`.
     #[schemars(with = "Option<OneOf<String>>")]
     pub(super) consistency: Option<Spanned<OneOf<String>>>,
-    /// The properties to check: the target's own by default.
+    /// The properties to check: the target's own by default. `steps` always add `script`.
     #[schemars(with = "Option<Vec<PropertySchema>>")]
     pub(super) checks: Option<Vec<Property>>,
     /// Whether a crash in the log of a node that keeps running violates `no-crash`, such as a panic of one

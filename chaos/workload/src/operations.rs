@@ -6,10 +6,11 @@
 use super::Workload;
 use super::draw::weighted;
 use super::script::Numbers;
+use chaos_check::check::{PropertyExt, Trait};
 use chaos_client::padding;
 use chaos_node::behaviour::POLL;
 use chaos_node::{KEY_VALUE, Nanos, NodeId, Op, Operation, Rng, Value, Values, is_transaction};
-use chaos_plan::plan::{ClientPlan, PlannedFault, PlannedOperation, Property};
+use chaos_plan::plan::{ClientPlan, PlannedFault, PlannedOperation};
 
 /// How often a client first asks a random node instead of the one that responded last, in millionths.
 /// It must sometimes return to nodes that clients left because they did not respond.
@@ -33,7 +34,7 @@ impl Workload {
 
     /// Whether its checks assume the load and the density of faults that it states.
     pub fn checks_rates(&self) -> bool {
-        self.checks.iter().any(|check| Property::OF_RATES.contains(check))
+        self.checks.iter().any(|check| check.has(Trait::LimitsRate))
     }
 
     /// The operation that overwrites a key, if runs may have cold keys. Other models forget no write.
@@ -79,7 +80,7 @@ impl Workload {
     pub(super) fn final_read(&self) -> &'static str {
         let mut used = self.operations.iter().filter(|(_, weight)| *weight > 0);
         if !self.sampling.reads_in_transactions()
-            || self.checks.iter().any(|check| Property::OF_DATA.contains(check))
+            || self.checks.iter().any(|check| check.has(Trait::ComparesData))
         {
             return self.read.f;
         }

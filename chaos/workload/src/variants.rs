@@ -5,7 +5,7 @@
 use super::Workload;
 use super::draw::weighted;
 use super::file::{File, TimeoutsFile};
-use chaos_check::properties::PropertySchema;
+use chaos_check::check::PropertySchema;
 use chaos_node::{Rng, Value};
 use chaos_plan::faults::{FaultFile, Source};
 use chaos_plan::notation::units::{OneOf, Rate, Time};

@@ -66,15 +66,22 @@ impl Run<'_> {
     /// # Errors
     /// If the run cannot show the state at that time, with the reason.
     pub fn settled(&self) -> Result<Nanos, String> {
+        let time = self.end_of_settle()?;
+        if is_late(self.execution, self.terms.settle) {
+            return Err(OVERLOADED.to_owned());
+        }
+        Ok(time)
+    }
+
+    /// The same time, even if the machine was overloaded.
+    #[doc(hidden)]
+    pub fn end_of_settle(&self) -> Result<Nanos, String> {
         let Some(healed) = self.execution.phases.healed else {
             return Err("the faults never ended".to_owned());
         };
         let time = healed + self.terms.settle;
         if self.execution.phases.end < time {
             return Err("the run ended before the time to settle was over".to_owned());
-        }
-        if is_late(self.execution, self.terms.settle) {
-            return Err(OVERLOADED.to_owned());
         }
         Ok(time)
     }

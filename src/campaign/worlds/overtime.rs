@@ -84,15 +84,13 @@ impl<'t> RealTime<'t> {
 
     /// Takes note of how the last wait of an execution ended.
     fn learn(&self, plan: &Plan, execution: &Recorded) {
-        let (Some(overtime), Some(healed)) = (plan.baseline.overtime, execution.phases.healed)
-        else {
-            return;
-        };
+        let Some(overtime) = plan.baseline.overtime else { return };
         let Some((_, stage)) = Note::overdue(execution).last() else { return };
         if was_shortened(execution) || execution.trouble.is_some() {
             return;
         }
-        let waited = execution.phases.end.saturating_sub(healed);
+        let waited =
+            execution.phases.end.saturating_sub(execution.phases.healed.unwrap_or_default());
         // A drill or a backlog can take that long and still succeed.
         let has_succeeded =
             || matches!(stage, Stage::Reads | Stage::Drain) && !misses_time_limit(plan, execution);

@@ -347,7 +347,9 @@ impl Sink for Terminal {
             }
             CampaignEvent::Controlling { workload, seed } => {
                 let run = words::run(workload, *seed, self.progress.several().is_some());
-                self.progress.follow_up(format!("repeating {run} without faults, as a control"));
+                self.progress.follow_up(format!(
+                    "repeating {run} with one client and no fault, as a control"
+                ));
             }
             CampaignEvent::Narrowed { run, needs } => {
                 let run = words::recorded(run, self.progress.several().is_some());

@@ -185,7 +185,7 @@ fn a_control_is_not_shown_as_the_run_that_was_cancelled() {
         terminal.event(&event).unwrap();
     }
     let line = terminal.progress.line(Duration::from_secs(9));
-    assert_eq!(line, "9 s · repeating seed 2 without faults, as a control");
+    assert_eq!(line, "9 s · repeating seed 2 with one client and no fault, as a control");
 }
 
 #[test]

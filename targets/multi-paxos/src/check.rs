@@ -2,7 +2,7 @@
 //! commands in order, however many are chosen after it.
 
 use chaos_node::{Nanos, Observation, Value};
-use chaos_property::{Definition, Execution, Fact, OVERLOADED, Traced, Verdict, is_late};
+use chaos_property::{Definition, Execution, Fact, Traced, Verdict};
 use std::collections::BTreeMap;
 
 /// The properties of this system.
@@ -43,9 +43,6 @@ fn check(execution: &Execution, allowed: Nanos) -> Verdict {
     let hole = (1..).find(|instance| !chosen.contains_key(instance)).unwrap_or(i64::MAX);
     let after = chosen.split_off(&hole);
     let Some((next, (learned, value))) = after.first_key_value() else { return Verdict::Valid };
-    if is_late(execution, allowed) {
-        return Verdict::Unknown(OVERLOADED.to_owned());
-    }
     let commands = match after.len() {
         1 => "the command that was chosen after it".to_owned(),
         many => format!("the {many} commands that were chosen after it"),
@@ -104,11 +101,5 @@ mod tests {
         let reason = "the run ended before the time to recover was over";
         is_unknown(&judged(&[1, 3], None, 40), reason);
         is_unknown(&check(&Execution::default(), Nanos(1)), "the faults never ended");
-    }
-
-    #[test]
-    fn a_hole_on_a_busy_machine_decides_nothing() {
-        let busy = Execution { lag: Nanos::from_millis(300), ..execution(&[1, 3], None, 60) };
-        is_unknown(&check(&busy, ALLOWED), "the machine was overloaded");
     }
 }

@@ -4,7 +4,7 @@
 //! random waiting times, [`MOST`] of them in a row do not fail by chance.
 
 use chaos_node::{Nanos, NodeId, Observation, Value};
-use chaos_property::{Definition, Execution, OVERLOADED, Traced, Verdict, is_late};
+use chaos_property::{Definition, Execution, Traced, Verdict};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The properties of this system.
@@ -62,10 +62,6 @@ fn check(execution: &Execution) -> Verdict {
     }
     let longest = duels.into_iter().max_by_key(|(_, duel)| duel.outbid());
     match longest {
-        // The waiting times between ballots are short, so slow nodes outbid each other more often.
-        Some((_, duel)) if duel.outbid() > MOST && is_late(execution, Nanos::ZERO) => {
-            Verdict::Unknown(OVERLOADED.to_owned())
-        }
         Some((decree, duel)) if duel.outbid() > MOST => livelock(decree, &duel),
         Some(_) | None => Verdict::Valid,
     }
@@ -131,13 +127,6 @@ mod tests {
             trace.reports(1, Observation::Ballot { decree: "x".into(), ballot });
         }
         is_valid(&judged(&trace, 0));
-    }
-
-    #[test]
-    fn a_duel_on_a_busy_machine_decides_nothing() {
-        let mut execution = Execution { lag: Nanos::from_millis(300), ..duel(100).execution(3) };
-        execution.phases.healed = Some(Nanos::ZERO);
-        is_unknown(&check(&execution), "the machine was overloaded");
     }
 
     #[test]

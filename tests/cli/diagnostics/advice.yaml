@@ -401,6 +401,7 @@ tested_by:
   no-drill: patterns::a_stuck_replica_needs_a_drill_which_leaves_it_alive
   reaction-missed: defects::what_survives_a_dead_peer_must_survive_a_silent_one
   late-failover: defects::what_survives_a_dead_peer_must_survive_a_silent_one
+  date-advanced: defects::rules::a_lease_ends_when_the_date_advances
   late-convergence: defects::only_a_stated_settle_is_a_deadline
   leader-overlap: defects::two_leaders_without_terms_may_overlap_but_not_stay
   not-checked: defects::two_leaders_without_terms_may_overlap_but_not_stay

@@ -1,6 +1,5 @@
-//! A backend in virtual time, which connects the driver with a [`Server`]. Its only faults hit all nodes.
+//! A backend in virtual time, which connects the driver with the [`Model`] of a server.
 
-use super::server::{Behaviour, Server};
 use chaos::check::NO_TRAFFIC;
 use chaos::client::Attempt;
 use chaos::driver::{Booted, Command, Driver, Event};
@@ -9,25 +8,55 @@ use chaos::faults::Order;
 use chaos::plan::Plan;
 use chaos_node::{Nanos, NodeId, Observation, Op, Profile};
 use chaos_property::{Execution, NodeRecord, Traced};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// A server without processes. The cluster keeps requests from nodes that are dead or paused.
+pub(super) trait Model {
+    /// The baseline is over.
+    fn begin(&mut self);
+    fn inject(&mut self, now: Nanos, order: &Order);
+    fn advance_date(&mut self, _by: Nanos) {}
+    fn is_starting(&self, now: Nanos, node: NodeId) -> bool;
+    /// How long the next request waits before it is executed.
+    fn latency(&mut self) -> Nanos;
+    /// The HTTP status, if it speaks that, and the response. None if it hangs.
+    fn respond(&mut self, now: Nanos, node: NodeId, op: &Op) -> Option<(Option<u16>, Attempt)>;
+    /// A result of the last response has entered the history.
+    fn recorded(&mut self) {}
+    /// A node that has no contact with the others.
+    fn outsider(&self) -> Option<NodeId> {
+        None
+    }
+}
+
+/// One attempt of a client.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Ticket {
+    client: usize,
+    number: u64,
+}
 
 enum Due {
     Event(Event<'static>),
-    /// Its client is None if that has given up.
-    Request(Option<usize>, NodeId, Op),
+    Request(Ticket, NodeId, Op),
+    End(Ticket, Option<u16>, Attempt),
 }
 
-struct Cluster {
-    server: Server,
-    is_down: bool,
+struct Cluster<'a> {
+    model: &'a mut dyn Model,
+    down: BTreeSet<NodeId>,
+    /// With the requests that wait for each.
+    paused: BTreeMap<NodeId, Vec<Due>>,
     now: Nanos,
     /// By time, and then in the order in which they were scheduled.
     agenda: BTreeMap<(Nanos, u64), Due>,
     scheduled: u64,
+    /// The attempts that have no result yet.
+    open: BTreeSet<Ticket>,
     recorded: Recorded,
 }
 
-pub(super) fn execute(plan: &Plan, profile: Profile, behaviour: Behaviour) -> Recorded {
+pub(super) fn execute(plan: &Plan, profile: Profile, model: &mut dyn Model) -> Recorded {
     let booted = Booted {
         sessions: plan.sessions(),
         limits: |_| None,
@@ -35,43 +64,33 @@ pub(super) fn execute(plan: &Plan, profile: Profile, behaviour: Behaviour) -> Re
         can: &|_| true,
         deduplicates: false,
         has_slow_reads: true,
-        check_final_reads: chaos::check::of_final_reads,
     };
     let mut driver = Driver::new(plan, &booted);
-    let mut cluster = Cluster {
-        server: Server::new(profile, behaviour, plan.lease, plan.seed),
-        is_down: false,
-        now: Nanos::ZERO,
-        agenda: BTreeMap::new(),
-        scheduled: 0,
-        recorded: Recorded::default(),
-    };
+    let (down, paused, now, agenda, scheduled, open, recorded) = Default::default();
+    let mut cluster = Cluster { model, down, paused, now, agenda, scheduled, open, recorded };
     driver.record_baseline(cluster.now);
-    loop {
+    while cluster.recorded.trouble.is_none() {
         if driver.is_idle() {
-            cluster.server.begin();
+            cluster.model.begin();
             driver.start(cluster.now);
         }
         driver.play(cluster.now, None, &mut Vec::new);
-        while let Some(command) = driver.command() {
-            cluster.obey(command);
-        }
+        cluster.obey_all(&mut driver);
         if driver.is_over(cluster.now) {
+            driver.begin_ending(cluster.now);
+            cluster.obey_all(&mut driver);
             break;
         }
-        if let Some(event) = cluster.next()
-            && !driver.is_over(cluster.now)
-        {
-            driver.on(cluster.now, event);
-        }
+        cluster.step(&mut driver);
     }
-    let trace =
-        Vec::from_iter((behaviour == Behaviour::NeverJoins).then(|| no_traffic(cluster.now)));
+    let trace = Vec::from_iter(cluster.model.outsider().map(|_| no_traffic(cluster.now)));
     let nodes = vec![NodeRecord { starts: 1, ..NodeRecord::default() }; plan.nodes.into()];
-    Recorded {
-        execution: Execution { trace, nodes, ..driver.finish(cluster.now) },
-        ..cluster.recorded
+    let trouble = cluster.recorded.trouble.take();
+    let mut execution = Execution { trace, nodes, trouble, ..driver.finish(cluster.now) };
+    for fault in execution.faults.iter_mut().filter(|fault| fault.applied.is_some()) {
+        fault.effect = Some(String::new());
     }
+    Recorded { execution, ..cluster.recorded }
 }
 
 /// What a backend records of n3 if that never joins.
@@ -80,63 +99,97 @@ pub(super) fn no_traffic(time: Nanos) -> Traced {
     Traced { time, node: NodeId(3), clock: time, observation }
 }
 
-impl Cluster {
+impl Cluster<'_> {
     fn schedule(&mut self, time: Nanos, due: Due) {
         self.scheduled += 1;
         self.agenda.insert((time.max(self.now), self.scheduled), due);
     }
 
-    fn report(&mut self, time: Nanos, client: usize, attempt: Attempt) {
-        self.schedule(time, Due::Event(Event::Attempt { client, attempt }));
+    /// Begins an attempt, which times out at this time.
+    fn attempt(&mut self, client: usize, until: Nanos) -> Ticket {
+        let ticket = Ticket { client, number: self.scheduled };
+        self.open.insert(ticket);
+        self.schedule(until, Due::End(ticket, None, Attempt::Elapsed));
+        ticket
     }
 
-    fn next(&mut self) -> Option<Event<'static>> {
+    fn listens(&self, node: NodeId) -> bool {
+        !self.down.contains(&node) && !self.model.is_starting(self.now, node)
+    }
+
+    fn step(&mut self, driver: &mut Driver<'_>) {
         let due;
         ((self.now, _), due) = self.agenda.pop_first().expect("the driver waits for nothing");
-        match due {
-            Due::Event(event) => Some(event),
-            Due::Request(client, node, op) => {
-                let reply = self.server.execute(self.now, node, &op);
-                let attempt = if self.is_down {
-                    Attempt::Broken { sent: true, why: None }
-                } else {
-                    Attempt::Answered(reply)
-                };
-                Some(Event::Attempt { client: client?, attempt })
+        let (ticket, status, attempt) = match due {
+            _ if driver.is_over(self.now) => return,
+            Due::Event(event) => return driver.on(self.now, event),
+            Due::End(ticket, status, attempt) => (ticket, status, attempt),
+            Due::Request(ticket, node, _) if !self.listens(node) => {
+                (ticket, None, Attempt::Broken { sent: true, why: None })
+            }
+            Due::Request(_, node, _) if let Some(waiting) = self.paused.get_mut(&node) => {
+                return waiting.push(due);
+            }
+            Due::Request(ticket, node, op) => match self.model.respond(self.now, node, &op) {
+                // A response takes time, so that no fault can fall on the same instant.
+                Some((status, attempt)) => {
+                    return self.schedule(self.now + Nanos(1), Due::End(ticket, status, attempt));
+                }
+                None => return,
+            },
+        };
+        if self.open.remove(&ticket) {
+            if let Some(status) = status {
+                driver.on(self.now, Event::Status(status));
+            }
+            driver.on(self.now, Event::Attempt { client: ticket.client, attempt });
+        }
+    }
+
+    fn obey_all(&mut self, driver: &mut Driver<'_>) {
+        while let Some(command) = driver.command() {
+            match command {
+                Command::Wake { at, alarm } => self.schedule(at, Due::Event(Event::Alarm(alarm))),
+                Command::Sleep { client, until } => _ = self.attempt(client, until),
+                Command::Send { client, node, request, until } => {
+                    let ticket = self.attempt(client, until);
+                    if self.listens(node) {
+                        let time = self.now + self.model.latency();
+                        self.schedule(time, Due::Request(ticket, node, request.op));
+                    } else {
+                        let refused = Attempt::Broken { sent: false, why: None };
+                        self.schedule(
+                            self.now + Nanos::from_millis(1),
+                            Due::End(ticket, None, refused),
+                        );
+                    }
+                }
+                Command::Inject(order) => self.inject(&order),
+                Command::FindListener(node) if self.listens(node) => {
+                    driver.on(self.now, Event::Listening(node));
+                }
+                Command::AdvanceDate(time) => self.model.advance_date(time),
+                Command::Perform(_) => driver.on(self.now, Event::Performed(None)),
+                Command::GiveUp(reason) => self.recorded.trouble = Some(reason),
+                Command::Record(node, fact) => self.recorded.record(self.now, node, *fact),
+                Command::Completed { event: Some(_), .. } => self.model.recorded(),
+                _ => {}
             }
         }
     }
 
-    fn obey(&mut self, command: Command) {
-        match command {
-            Command::Wake { at, alarm } => self.schedule(at, Due::Event(Event::Alarm(alarm))),
-            Command::Sleep { client, until } => self.report(until, client, Attempt::Elapsed),
-            Command::Send { client, .. } if self.is_down || self.server.is_starting(self.now) => {
-                self.report(
-                    self.now + Nanos::from_millis(1),
-                    client,
-                    Attempt::Broken { sent: false, why: None },
-                );
-            }
-            Command::Send { client, node, request, until } => {
-                let time = self.now + self.server.latency();
-                self.schedule(
-                    time,
-                    Due::Request((time <= until).then_some(client), node, request.op),
-                );
-                if time > until {
-                    self.report(until, client, Attempt::Elapsed);
+    fn inject(&mut self, order: &Order) {
+        self.model.inject(self.now, order);
+        match *order {
+            Order::Start(node) => _ = self.down.remove(&node),
+            Order::Pause(node) => _ = self.paused.entry(node).or_default(),
+            Order::Kill(node) | Order::Resume(node) => {
+                self.down.extend(matches!(order, Order::Kill(_)).then_some(node));
+                for request in self.paused.remove(&node).unwrap_or_default() {
+                    self.schedule(self.now, request);
                 }
             }
-            Command::Inject(Order::Kill(_)) => self.is_down = true,
-            Command::Inject(Order::Wipe(_)) => self.server.wipe(),
-            Command::Inject(Order::Start(_)) => {
-                self.is_down = false;
-                self.server.restart(self.now);
-            }
-            Command::Record(node, fact) => self.recorded.record(self.now, node, *fact),
-            Command::Note(..) | Command::Completed { .. } | Command::Disconnect { .. } => {}
-            other => panic!("this cluster does not support {other:?}"),
+            _ => {}
         }
     }
 }

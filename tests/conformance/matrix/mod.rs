@@ -2,12 +2,15 @@
 //!
 //! Each client API and each kind of election is crossed with the standard defects, and with the habits of correct
 //! servers. A cell loads the least workload that the manual asks for, and runs its plans through the real driver and checks.
+//! [`combinations`] crosses several habits and a defect with the plans of the search.
 //! Only the servers are models, so no process starts. `tests/cli/defects.rs` has the cells that need processes.
 
 mod cluster;
+mod combinations;
 mod elections;
 mod promises;
 mod server;
+mod service;
 
 use crate::harness::{self, Tier};
 use crate::setup::{Check, ensure};
@@ -22,6 +25,7 @@ use chaos_checker::Budget;
 use chaos_node::APIS;
 use libtest_mimic::{Arguments, Trial};
 use server::Behaviour::{self, *};
+use server::Server;
 use std::collections::BTreeSet;
 
 const DEFECTS: [Behaviour; 6] =
@@ -96,6 +100,7 @@ pub(crate) fn trials(arguments: &Arguments) -> Vec<Trial> {
     trials.push(harness::trial(arguments, "matrix::promises", Tier::Quick, &[], || {
         Ok(promises::hold()?)
     }));
+    trials.extend(combinations::trials(arguments));
     trials
 }
 
@@ -105,6 +110,12 @@ fn workload(text: &str) -> Workload {
 
 fn checked(plan: Plan, execution: Recorded) -> Case {
     Case::check(plan, execution, &BTreeSet::new(), &Budget::default())
+}
+
+fn run(workload: &Workload, plan: Plan, behaviour: Behaviour) -> Case {
+    let mut server = Server::new(workload.profile, behaviour, plan.lease, plan.seed);
+    let execution = cluster::execute(&plan, workload.profile, &mut server);
+    checked(plan, execution)
 }
 
 /// The result of a campaign of this run.
@@ -121,10 +132,7 @@ fn holds((name, api, keys): Row) -> Check {
     let workload = workload(&format!(
         "target: {{ run: server, client: client, api: {api} }}\nnodes: 3\nrate: 60/s\nswarm: false\nfaults: [kill: {{ victims: [all], lasts: 100ms }}]\n{keys}"
     ));
-    let run = |plan: Plan, behaviour| {
-        let execution = cluster::execute(&plan, workload.profile, behaviour);
-        checked(plan, execution)
-    };
+    let run = |plan: Plan, behaviour| run(&workload, plan, behaviour);
     let mut cells = Vec::from(HABITS.map(|habit| (habit, Status::Valid)));
     cells.extend(DEFECTS.map(|defect| {
         (

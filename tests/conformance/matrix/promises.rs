@@ -1,7 +1,7 @@
 //! A weaker promise excuses the loss that it names, and no other defect.
 
 use super::server::Behaviour::{self, *};
-use super::{RUNS, checked, cluster, status, workload};
+use super::{RUNS, run, status, workload};
 use crate::setup::{Check, ensure};
 use chaos::check::Status;
 use chaos::workload::draw;
@@ -27,11 +27,8 @@ pub(super) fn hold() -> Check {
              faults: [kill: {{ every: 1s, lasts: 100ms }}]\n{promise}"
         ));
         for behaviour in allowed.iter().chain(defects) {
-            let mut cases = (1..=RUNS).map(|seed| {
-                let plan = draw::plan(&workload, seed);
-                let execution = cluster::execute(&plan, workload.profile, *behaviour);
-                checked(plan, execution)
-            });
+            let mut cases =
+                (1..=RUNS).map(|seed| run(&workload, draw::plan(&workload, seed), *behaviour));
             let failed = cases.find(|case| status(case) != Status::Valid);
             if failed.as_ref().map(status) != defects.contains(behaviour).then_some(Status::Invalid)
             {

@@ -1,6 +1,9 @@
 //! Three nodes in front of the reference store, with one defect or one habit.
 
+use super::cluster::Model;
 use crate::reference::Store;
+use chaos::client::Attempt;
+use chaos::faults::Order;
 use chaos_node::{Nanos, NodeId, Op, Profile, Reply, Rng, Value};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -70,6 +73,42 @@ pub(super) struct Server {
     expiries: BTreeMap<(Value, Value), Nanos>,
 }
 
+impl Model for Server {
+    fn begin(&mut self) {
+        (self.writes, self.other) = (Some(0), self.store.clone());
+    }
+
+    fn inject(&mut self, now: Nanos, order: &Order) {
+        match order {
+            Order::Wipe(_) => self.wipe(),
+            Order::Start(_) => self.restart(now),
+            _ => {}
+        }
+    }
+
+    fn is_starting(&self, now: Nanos, _: NodeId) -> bool {
+        self.behaviour == Behaviour::StartsSlowly
+            && self.restarted.is_some_and(|time| now < time + MINUTE)
+    }
+
+    fn latency(&mut self) -> Nanos {
+        self.requests += 1;
+        Nanos::from_millis(match self.behaviour {
+            Behaviour::Slow => 200,
+            Behaviour::RespondsLate if self.requests.is_multiple_of(17) => 700,
+            _ => 2,
+        })
+    }
+
+    fn respond(&mut self, now: Nanos, node: NodeId, op: &Op) -> Option<(Option<u16>, Attempt)> {
+        Some((None, Attempt::Answered(self.execute(now, node, op))))
+    }
+
+    fn outsider(&self) -> Option<NodeId> {
+        (self.behaviour == Behaviour::NeverJoins).then_some(NodeId(3))
+    }
+}
+
 impl Server {
     pub(super) fn new(
         api: Profile,
@@ -95,12 +134,7 @@ impl Server {
         }
     }
 
-    /// The baseline is over.
-    pub(super) fn begin(&mut self) {
-        (self.writes, self.other) = (Some(0), self.store.clone());
-    }
-
-    pub(super) fn restart(&mut self, now: Nanos) {
+    fn restart(&mut self, now: Nanos) {
         self.save(now);
         let is_first = self.restarted.replace(now).is_none();
         match self.behaviour {
@@ -119,28 +153,13 @@ impl Server {
         }
     }
 
-    pub(super) fn wipe(&mut self) {
+    fn wipe(&mut self) {
         if self.behaviour != Behaviour::StoresElsewhere {
             self.store = Store::default();
         }
     }
 
-    pub(super) fn is_starting(&self, now: Nanos) -> bool {
-        self.behaviour == Behaviour::StartsSlowly
-            && self.restarted.is_some_and(|time| now < time + MINUTE)
-    }
-
-    /// How long the next request waits before it is executed.
-    pub(super) fn latency(&mut self) -> Nanos {
-        self.requests += 1;
-        Nanos::from_millis(match self.behaviour {
-            Behaviour::Slow => 200,
-            Behaviour::RespondsLate if self.requests.is_multiple_of(17) => 700,
-            _ => 2,
-        })
-    }
-
-    pub(super) fn execute(&mut self, now: Nanos, node: NodeId, op: &Op) -> Reply {
+    fn execute(&mut self, now: Nanos, node: NodeId, op: &Op) -> Reply {
         self.save(now);
         let reads = self.api.operation(&op.f).unwrap().reads;
         let is_main = self

@@ -40,6 +40,9 @@ pub fn diagnostics(
     if status == Status::Valid {
         all.retain(|diagnostic| !matches!(diagnostic, Diagnostic::SuspectNodes { .. }));
     }
+    all.retain(|diagnostic| {
+        !matches!(diagnostic, Diagnostic::DateAdvanced { has_helped: false, .. })
+    });
     // Nodes that pass their checks together share something.
     all.retain(|diagnostic| {
         status == Status::Invalid || !matches!(diagnostic, Diagnostic::NodesUnconnected { .. })
@@ -101,7 +104,8 @@ fn tolerated(plan: &Plan, run: &RecordedRun<'_>) -> Vec<Diagnostic> {
     let (mut all, checks) =
         (super::membership::outsiders(plan, run), |property| plan.checks.contains(&property));
     all.extend(
-        super::time_to_converge(run.execution).map(|time| Diagnostic::LateConvergence { time }),
+        super::timeliness::time_to_converge(run.execution)
+            .map(|time| Diagnostic::LateConvergence { time }),
     );
     if plan.target.server.is_some() && overlap::ends_in_doubt(run) {
         all.push(Diagnostic::LeaderUnconfirmed);
@@ -111,7 +115,7 @@ fn tolerated(plan: &Plan, run: &RecordedRun<'_>) -> Vec<Diagnostic> {
     } else if checks(Property::MUTUAL_EXCLUSION) && locks::has_needless_refusal(run) {
         all.push(Diagnostic::NeedlessRefusal);
     }
-    if plan.failover_overtime().is_some()
+    if plan.failover_limit().is_some()
         && let Some(limit) = plan.failover()
     {
         let is_late = |verdict| matches!(verdict, Verdict::Invalid(_));

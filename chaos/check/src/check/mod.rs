@@ -2,47 +2,47 @@
 
 pub mod allowed_loss;
 pub(crate) mod anomaly;
+mod checks;
 pub mod control;
 mod costs;
 mod diagnostics;
 mod kind;
+mod lookup;
 mod membership;
 mod noticed;
 mod posix_only;
 mod reactions;
 mod recoveries;
 mod so_far;
+pub(crate) mod timeliness;
 
+pub use crate::properties::Property;
 pub use crate::properties::health::{EXITED, HEALTHY, UNHEALTHY};
 pub use crate::properties::queue::excused_losses;
-pub use crate::properties::{Property, PropertyExt};
 pub use chaos_plan::diagnostic::Recovery;
 pub use chaos_property::{Evidence, Fact};
+pub use checks::Trait;
+pub(crate) use checks::evaluate;
 pub use costs::{Costs, Span};
 pub use diagnostics::diagnostics;
 pub use kind::ViolationKind;
+pub use lookup::{PropertyExt, PropertySchema};
 pub use membership::NO_TRAFFIC;
 pub use noticed::noticed;
 pub use reactions::absent;
 pub use reactions::{Reactions, missed_reaction};
 pub use recoveries::{overtime_to_show, recoveries};
-pub use so_far::{final_violation, is_final};
+pub use so_far::{final_violation, is_final, lacks_writes};
 
-use crate::properties::{
-    self, assertions, consistency, invariants, linearizable, locks, overlap, refusals,
-};
+use crate::properties::{assertions, consistency, linearizable};
 use chaos_checker::transactions::Level;
 use chaos_checker::{Budget, Retold};
 use chaos_node::Nanos;
-use chaos_plan::diagnostic::Diagnostic;
 use chaos_plan::election::missing_evidence;
-use chaos_plan::facts::notes::Note;
-use chaos_plan::facts::probe::{Samples, Stage};
 use chaos_plan::facts::{Recorded, RecordedRun};
-use chaos_plan::plan::by_session;
-use chaos_plan::plan::http::HttpRules;
-use chaos_plan::plan::{AllowedLoss, Names, Plan};
-use chaos_property::{Definition, Execution, Run, Terms, Timeline};
+use chaos_plan::plan::{Names, Plan};
+use chaos_property::{Execution, Timeline};
+use checks::Check;
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
 use std::ops::{Deref, DerefMut};
@@ -79,7 +79,7 @@ impl Violation {
     /// When it began. Two holders overlap before the last fact, which only shows that the first one went on.
     pub fn onset(&self) -> Option<Nanos> {
         match &self.facts[..] {
-            [.., second, _] if Property::OF_OVERLAPS.contains(&self.property) => Some(second.time),
+            [.., second, _] if self.property.has(Trait::ForbidsOverlap) => Some(second.time),
             _ => self.time,
         }
     }
@@ -149,67 +149,33 @@ pub fn check_timeline(
     timeline: &Timeline<'_>,
     budget: &Budget<'_>,
 ) -> Vec<Outcome> {
-    let whole = RecordedRun::new(execution, timeline, plan.terms(), budget);
     let of_api = plan
         .unmodelled
         .iter()
         .any(|f| plan.is_outside_api(f))
         .then(|| plan.api_timeline(execution));
-    let timeline = of_api.as_ref().unwrap_or(timeline);
-    let run = RecordedRun::new(execution, timeline, plan.terms(), budget);
     let names = plan.target.names();
-    let unexcused = without_excuses(plan, execution);
-    let unexcused = unexcused
-        .as_ref()
-        .map(|execution| RecordedRun::new(execution, timeline, plan.terms(), budget));
-    let outcome = |property: &Property| {
-        let judged = match &unexcused {
-            Some(unexcused) if is_awaited(*property) => unexcused,
-            _ if [Property::INVARIANTS, Property::REFUSALS].contains(property) => &whole,
-            _ => &run,
-        };
-        let outcome = |judged: &RecordedRun<'_>| {
-            let verdict = named(judge(*property, plan, judged), &names);
+    let outcome = |&property: &Property| {
+        let outcome = |execution: &Recorded, timeline: &Timeline<'_>| {
+            let terms = timeliness::terms(property, plan, execution);
+            let run = &RecordedRun::new(execution, timeline, terms, budget);
+            let verdict = named(judge(property, plan, run), &names);
             let is_decided = !matches!(verdict, Verdict::Unknown(_));
-            let checked = if is_decided { properties::measure(*property).of(judged) } else { 0 };
-            Outcome { property: *property, verdict, checked: Some(checked) }
+            let checked = if is_decided { Check::of(property).measure.of(run) } else { 0 };
+            Outcome { property, verdict, checked: Some(checked) }
         };
-        match allowed_loss::messages::apply(plan, *property, judged.execution) {
-            Cow::Borrowed(_) => outcome(judged),
-            Cow::Owned(execution) => outcome(&RecordedRun::new(
-                &execution,
-                &plan.api_timeline(&execution),
-                plan.terms(),
-                budget,
-            )),
+        match allowed_loss::messages::apply(plan, property, execution) {
+            Cow::Owned(execution) => outcome(&execution, &plan.api_timeline(&execution)),
+            _ if [Property::INVARIANTS, Property::REFUSALS].contains(&property) => {
+                outcome(execution, timeline)
+            }
+            Cow::Borrowed(_) => outcome(execution, of_api.as_ref().unwrap_or(timeline)),
         }
     };
     let applies = |property: &&Property| {
         **property != Property::ASSERTIONS || plan.checks.len() == 1 || assertions::exist(execution)
     };
     plan.checks.iter().filter(applies).map(outcome).collect()
-}
-
-/// Whether a run without a deadline waits for this property to hold.
-fn is_awaited(property: Property) -> bool {
-    let stages = [Property::RECOVERY, Property::HEALTH, Property::SUITE, Property::TERMINATION];
-    stages.contains(&property)
-        || Property::OF_FINAL_READS.contains(&property)
-        || Property::OF_DRAIN.contains(&property)
-}
-
-/// An execution without its lag and lost frames, if it has waited for its whole overtime. No load explains that.
-fn without_excuses(plan: &Plan, execution: &Recorded) -> Option<Recorded> {
-    let (overtime, healed) = (plan.baseline.overtime?, execution.phases.healed?);
-    let has_waited = execution.phases.end >= healed + overtime.limit
-        || Note::diagnostics(execution)
-            .any(|diagnostic| matches!(diagnostic, Diagnostic::WaitShortened { .. }));
-    if plan.has_deadline() || !has_waited || (execution.lag, execution.lost) == (Nanos::ZERO, 0) {
-        return None;
-    }
-    let mut execution = execution.clone();
-    (execution.lag, execution.lost) = (Nanos::ZERO, 0);
-    Some(execution)
 }
 
 fn named(mut verdict: Verdict, names: &Names) -> Verdict {
@@ -248,130 +214,31 @@ pub fn retold(plan: &Plan, execution: &Execution) -> Option<(Vec<u64>, Retold)> 
     if plan.allowed_loss.is_some() { None } else { linearizable::retold(&plan.terms(), execution) }
 }
 
-/// Gives a check what it needs of the plan besides its terms.
-fn evaluate(property: Property, plan: &Plan, run: &RecordedRun<'_>) -> chaos_property::Verdict {
-    let is = |known: Property| std::ptr::eq(property.definition(), known.definition());
-    let server = plan.target.server.as_ref();
-    if let Some(advice) = server.and_then(|server| missing_evidence(property, server)) {
-        chaos_property::Verdict::Unknown(advice.to_owned())
-    } else if property == Property::INVARIANTS && !plan.invariants.is_empty() {
-        let history = || by_session(plan, &run.execution.history);
-        invariants::check(&plan.invariants, &history, plan.target.server.is_none(), run)
-    } else if property == Property::REFUSALS && !plan.refusals.is_empty() {
-        refusals::check(&plan.refusals, run)
-    } else if property == Property::TESTS {
-        properties::test_commands::check(plan.focus.as_deref(), run)
-    } else if is(Property::RECOVERY) {
-        properties::recovery::of_plan(plan, run)
-    } else if property == Property::TERMINATION {
-        properties::termination::check(Some(plan), run)
-    } else if is(Property::QUEUE_ONCE) && plan.allowed_loss == Some(AllowedLoss::Messages) {
-        properties::queue::at_most_once(run)
-    } else if is(Property::LINEARIZABLE)
-        && let Some(AllowedLoss::Recent(window)) = plan.allowed_loss
-    {
-        allowed_loss::recent::check(plan, run, window)
-    } else if is(Property::MUTUAL_EXCLUSION) {
-        locks::exclusion(run, plan.lease)
-    } else if is(Property::LOCK_LIVENESS) {
-        locks::liveness(run, plan.lease, plan.target.releases_by_id())
-    } else if is(Property::LEADERSHIP) {
-        properties::leadership::check(run, plan.failover_overtime())
-    } else if is(Property::AVAILABILITY)
-        && let Some(overtime) = plan.failover_overtime()
-    {
-        let terms = Terms { failover: run.terms.failover.and(Some(overtime)), ..run.terms };
-        properties::availability::with_writes(&Run { terms, ..**run })
-    } else if is(Property::AVAILABILITY) && server.is_some() {
-        properties::availability::with_writes(run)
-    } else if is(Property::ONE_LEADER)
-        && let Some(server) = server
-        && overlap::is_visible(server)
-        && !server.http().is_some_and(HttpRules::tells_leader)
-    {
-        properties::one_leader::by_reports(server, run)
-    } else if Property::OF_FINAL_READS.into_iter().any(is) {
-        let settle = match time_to_converge(run.execution) {
-            Some(time) if plan.baseline.awaits_convergence => time,
-            _ => run.terms.settle,
-        };
-        of_final_reads(property, plan, &Run { terms: Terms { settle, ..run.terms }, ..**run })
-    } else {
-        properties::check(property.definition(), run)
-    }
-}
-
-/// Evaluates one of [`Property::OF_FINAL_READS`].
-pub fn of_final_reads(property: Property, plan: &Plan, run: &Run<'_>) -> chaos_property::Verdict {
-    if property == Property::OFFSETS {
-        properties::offsets::check(run, plan.target.keeps_poll_position())
-    } else if property == Property::TRANSFERS {
-        properties::transfers::check(run, &plan.checks)
-    } else {
-        (property.definition().check)(run)
-    }
-}
-
-/// How long after the faults the last complete round of final reads began, if they were repeated.
-fn time_to_converge(execution: &Recorded) -> Option<Nanos> {
-    let (_, last) = Samples::all(execution)
-        .filter(|(_, samples)| samples.stage == Stage::Convergence)
-        .last()?;
-    Some(last.settled.saturating_sub(last.began))
-}
-
 fn judge(property: Property, plan: &Plan, run: &RecordedRun<'_>) -> Verdict {
-    let Definition { timed, .. } = property.definition();
-    let mut found = evaluate(property, plan, run);
-    if plan.has_deadline() && Property::OF_DRAIN.contains(&property) {
-        found = recoveries::in_time(found, plan, run.execution);
-    }
-    let verdict = match found {
-        chaos_property::Verdict::Valid => Verdict::Valid,
-        chaos_property::Verdict::Unknown(reason) => Verdict::Unknown(reason),
-        chaos_property::Verdict::Invalid(evidence) => {
-            let mut evidence = posix_only::label(*evidence, run.execution);
-            if property.is_general() {
-                let words = plan.target.vocabulary();
-                let facts = evidence.facts.iter_mut().map(|fact| &mut fact.text);
-                for text in facts.chain([&mut evidence.summary]) {
-                    *text = words.apply(text);
-                }
-            }
-            if property == Property::LINEARIZABLE
-                && plan.target.server.is_some()
-                && plan.allowed_loss.is_none()
-            {
-                let hint = consistency::hint(run, &evidence);
-                evidence.summary.extend(hint);
-            }
-            Verdict::Invalid(Box::new(Violation { property, evidence }))
-        }
+    let found = match plan.target.server.as_ref().and_then(|it| missing_evidence(property, it)) {
+        Some(advice) => chaos_property::Verdict::Unknown(advice.to_owned()),
+        None => evaluate(property, plan, run),
     };
-    if let Verdict::Invalid(violation) = &verdict
-        && !so_far::is_final(violation)
-        && (!plan.has_deadline() || Property::OF_DRAIN.contains(&property))
-        && let Some(first) = Note::decided(run.execution)
-    {
-        return Verdict::Unknown(format!(
-            "the run stopped waiting, because `{first}` was violated"
-        ));
-    }
-    match (&run.execution.trouble, &verdict) {
-        (None, Verdict::Invalid(_)) if *timed && run.execution.lost > 0 => {
-            let lost = run.execution.lost;
-            Verdict::Unknown(format!("not in time, but chaos itself lost {lost} frames"))
+    let mut evidence = match timeliness::judge(property, plan, run, found) {
+        chaos_property::Verdict::Valid => return Verdict::Valid,
+        chaos_property::Verdict::Unknown(reason) => return Verdict::Unknown(reason),
+        chaos_property::Verdict::Invalid(evidence) => posix_only::label(*evidence, run.execution),
+    };
+    if property.is_general() {
+        let words = plan.target.vocabulary();
+        let facts = evidence.facts.iter_mut().map(|fact| &mut fact.text);
+        for text in facts.chain([&mut evidence.summary]) {
+            *text = words.apply(text);
         }
-        (None, _) => verdict,
-        (Some(_), Verdict::Invalid(violation)) if !timed && !may_be_late(violation) => verdict,
-        (Some(trouble), _) => Verdict::Unknown(trouble.clone()),
     }
-}
-
-/// Whether it is a commit that a longer wait might have shown.
-fn may_be_late(violation: &Violation) -> bool {
-    violation.flaw == chaos_node::LOST_COMMIT
-        && violation.property.name().parse().ok() != Some(Level::StrictSerializable)
+    if property == Property::LINEARIZABLE
+        && plan.target.server.is_some()
+        && plan.allowed_loss.is_none()
+    {
+        let hint = consistency::hint(run, &evidence);
+        evidence.summary.extend(hint);
+    }
+    Verdict::Invalid(Box::new(Violation { property, evidence }))
 }
 
 /// Whether a property with a time limit is not valid, or the run has waited in vain for a commit.

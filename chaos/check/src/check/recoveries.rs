@@ -8,13 +8,11 @@ use chaos_checker::{Event, EventType, Value};
 use chaos_node::Nanos;
 use chaos_plan::diagnostic::Recovery;
 use chaos_plan::facts::Recorded;
-use chaos_plan::facts::notes::Note;
 use chaos_plan::facts::probe::{Samples, Stage};
 use chaos_plan::faults::before_drill;
 use chaos_plan::plan::Plan;
 use chaos_plan::plan::Property;
-use chaos_plan::quantities::span;
-use chaos_property::{Execution, Fact, FaultRecord, Verdict};
+use chaos_property::{Execution, FaultRecord};
 
 /// A stage that is over sooner has only confirmed an earlier recovery. A worker's traffic takes longer to observe.
 const PROMPT: Nanos = Nanos::from_millis(500);
@@ -80,54 +78,16 @@ fn fully_recovered(plan: &Plan, execution: &Recorded, since: Nanos) -> Option<Na
         }
     }
     // The drain of leases always waits for one to expire.
-    if plan.lease.is_none()
-        && plan.checks.iter().any(|check| super::Property::OF_DRAIN.contains(check))
-    {
+    if plan.lease.is_none() && plan.checks.iter().any(|check| check.stage() == Some(Stage::Drain)) {
         served = served.max(last_work(execution, read + PROMPT));
     }
     served
 }
 
 /// When the drain last got a message, or found a submission done.
-fn last_work(execution: &Execution, since: Nanos) -> Option<Nanos> {
+pub(super) fn last_work(execution: &Execution, since: Nanos) -> Option<Nanos> {
     let is_work = |event: &&Event| !matches!(event.value, Value::Nil | Value::Bool(false));
     successes_since(execution, since).rfind(is_work).map(|event| Nanos(event.time.0))
-}
-
-/// The verdict on a drain that has a deadline. Work that was done in overtime is not lost, but late.
-pub(super) fn in_time(mut verdict: Verdict, plan: &Plan, execution: &Recorded) -> Verdict {
-    let overdue = Note::overdue(execution).find(|(_, stage)| *stage == Stage::Drain);
-    if let (Verdict::Invalid(evidence), Some((due, _))) = (&mut verdict, overdue)
-        && evidence.time > Some(due)
-    {
-        evidence.summary += &format!(
-            ". `recovery` allows {} without progress, and chaos waited {} more to distinguish lost work from late work",
-            plan.recovery,
-            span(execution.phases.end.saturating_sub(due))
-        );
-    }
-    let (Verdict::Valid, Some((due, _)), Some(healed)) =
-        (&verdict, overdue, execution.phases.healed)
-    else {
-        return verdict;
-    };
-    let Some(done) = last_work(execution, due) else { return verdict };
-    let summary = format!(
-        "nothing was lost, but accepted work was done only {} after the faults ended, and `recovery` allows {} \
-         without progress. Raise `recovery`, or remove it",
-        span(done.saturating_sub(healed)),
-        plan.recovery
-    );
-    let facts = [
-        (healed, "all faults were over"),
-        (due, "`recovery` was over"),
-        (done, "the last work was done"),
-    ];
-    Verdict::refuted(
-        "done-too-late",
-        summary,
-        facts.map(|(time, text)| Fact::at(time, text.to_owned())).into(),
-    )
 }
 
 /// The overtime after which a similar plan has probably shown a violation that this execution showed at a time.

@@ -1,11 +1,18 @@
 //! What is certain while a run still waits for its cluster.
 
-use super::{Property, Violation, check, foremost, may_be_late};
-use crate::properties::confirmation;
+use super::evaluate;
+use super::timeliness::awaited_in;
+use super::{Property, PropertyExt, Trait, Violation, check, foremost};
 use chaos_checker::Budget;
 use chaos_checker::transactions::Level;
-use chaos_plan::facts::Recorded;
+use chaos_node::Nanos;
+use chaos_plan::facts::probe::Stage;
+use chaos_plan::facts::{Recorded, RecordedRun};
 use chaos_plan::plan::Plan;
+use chaos_property::{Terms, Verdict};
+
+/// In real time, other runs wait during these checks.
+const CONFIGURATIONS: usize = 100_000;
 
 /// A property that an unfinished execution violates, whatever follows.
 pub fn final_violation(plan: &Plan, mut so_far: Recorded) -> Option<Property> {
@@ -22,23 +29,30 @@ pub fn final_violation(plan: &Plan, mut so_far: Recorded) -> Option<Property> {
     let mut plan = plan.clone();
     plan.checks.retain(|check| {
         of_safety.contains(check)
-            || Property::OF_DATA.contains(check)
+            || check.has(Trait::ComparesData)
             || check.name().parse::<Level>().is_ok()
     });
-    // In real time, other runs wait during this check.
-    let outcomes = check(&plan, &so_far, &Budget { configurations: 100_000, ..Budget::default() });
+    let outcomes =
+        check(&plan, &so_far, &Budget { configurations: CONFIGURATIONS, ..Budget::default() });
     let mut violations = outcomes.chunks(1).filter_map(foremost);
     violations.find(|violation| is_final(violation)).map(|violation| violation.property)
 }
 
 /// Whether no longer wait could have changed it.
 pub fn is_final(violation: &Violation) -> bool {
-    if violation.property == Property::CONFIRMATION {
-        return confirmation::FINAL_FLAWS.contains(&violation.flaw.as_str());
-    }
-    !(super::is_awaited(violation.property)
-        || Property::OF_OUTCOME.contains(&violation.property)
-        || may_be_late(violation))
+    awaited_in(violation.property, &violation.flaw).is_none()
+}
+
+/// Whether the round of final reads that began at this time lacks a write, which a later round may show.
+pub fn lacks_writes(plan: &Plan, so_far: &Recorded, round: Nanos) -> bool {
+    let settle = round - so_far.phases.healed.unwrap_or_default();
+    let budget = Budget { configurations: CONFIGURATIONS, ..Budget::default() };
+    let timeline = plan.api_timeline(so_far);
+    let run = RecordedRun::new(so_far, &timeline, Terms { settle, ..plan.terms() }, &budget);
+    let mut checks = plan.checks.iter().filter(|check| check.stage() == Some(Stage::Convergence));
+    checks.any(|check| {
+        matches!(evaluate(*check, plan, &run), Verdict::Invalid(evidence) if evidence.time >= Some(round))
+    })
 }
 
 #[cfg(test)]

@@ -21,7 +21,7 @@ pub use signature::Signature;
 pub use title::Title;
 
 use crate::check::{Outcome, Property, Violation, ViolationKind};
-use chaos_node::NodeId;
+use chaos_node::{Nanos, NodeId};
 use chaos_plan::facts::Recorded;
 use chaos_plan::plan::Plan;
 use chaos_property::Timeline;
@@ -148,7 +148,9 @@ pub fn failures(
     let mut all: Vec<Failure> = Vec::new();
     for symptom in &symptoms {
         let classifier = Classifier { plan, crashed: symptom.crashed };
-        let suspects = classifier.suspects(execution, symptom.violation.time);
+        let is_outage = symptom.violation.property == Property::RECOVERY;
+        let onset = if is_outage { hung_before_faults(execution, &timeline) } else { None };
+        let suspects = classifier.suspects(execution, onset.or(symptom.violation.time));
         let mut failure = Failure::new(symptom);
         // Steps that a user wrote are one scenario. No trial can remove one, and users have accepted its id.
         if !plan.has_written_steps() {
@@ -166,4 +168,16 @@ pub fn failures(
         all.push(failure);
     }
     all.into_iter().flat_map(|failure| failure.split(is_accepted)).collect()
+}
+
+/// When the cluster stopped serving for good, if that was before the first fault. An operation must have waited ten times
+/// as long as the slowest success, or else the fault may have stopped it.
+fn hung_before_faults(execution: &Recorded, timeline: &Timeline<'_>) -> Option<Nanos> {
+    let first_fault = execution.faults.iter().filter_map(|fault| fault.applied).min()?;
+    let successes =
+        timeline.operations.iter().filter_map(|one| Some((one.call.time.0, one.ok()?.time.0)));
+    let slowest = successes.clone().map(|(call, end)| end - call).max()?;
+    let last_success = successes.map(|(_, end)| end).max()?;
+    let stuck = timeline.operations.iter().find(|one| one.call.time.0 > last_success)?.call.time.0;
+    (stuck + slowest * 10 < first_fault.0).then_some(Nanos(stuck))
 }

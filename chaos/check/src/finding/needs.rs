@@ -8,7 +8,7 @@ use super::id::slug;
 use chaos_node::{Nanos, NodeId, Rng};
 use chaos_plan::faults::before_drill;
 use chaos_plan::faults::kill::Kill;
-use chaos_plan::faults::{self, Fault, NodeSpec, was_injected};
+use chaos_plan::faults::{self, Fault, NodeSpec};
 use chaos_plan::plan::{Moment, Plan, PlannedFault};
 use chaos_property::{Execution, FaultRecord};
 use std::collections::BTreeSet;
@@ -119,7 +119,7 @@ pub(super) struct Classifier<'a> {
 }
 
 impl Classifier<'_> {
-    /// The faults that began before this time.
+    /// The faults that took effect, and began before this time.
     pub(super) fn suspects<'e>(
         &self,
         execution: &'e Execution,
@@ -132,7 +132,9 @@ impl Classifier<'_> {
     /// A command restarts its victim even if it has failed.
     fn may_matter(&self, record: &FaultRecord) -> bool {
         let restarts = |fault: &Fault| matches!(fault, Fault::Command(command) if command.restart);
-        was_injected(record) || (record.applied.is_some() && self.plan.all_faults().any(restarts))
+        let is_restart =
+            || record.kind == faults::command::KIND.name && self.plan.all_faults().any(restarts);
+        record.applied.is_some() && (record.effect.is_some() || is_restart())
     }
 
     pub(super) fn of(&self, fault: &FaultRecord) -> Needs {

@@ -4,8 +4,8 @@
 use super::needs::service;
 use super::{Id, Title, title};
 use crate::check::PropertyExt;
-use crate::check::anomaly;
 use crate::check::{Outcome, Property, Verdict, Violation, check};
+use crate::check::{anomaly, timeliness};
 use crate::properties::{confirmation, no_crash};
 use chaos_checker::Budget;
 use chaos_node::{LOST_COMMIT, Nanos, NodeId};
@@ -18,6 +18,15 @@ use chaos_plan::stack_trace::CrashCause;
 use chaos_property::{Evidence, Execution, Operation, Timeline};
 use chaos_text::text::{bare, shortened};
 use std::collections::BTreeSet;
+
+/// The flaws of `recovery` that share the id of a cluster which does not serve.
+const OUTAGES: [&str; 5] = [
+    "served-too-late",
+    "stopped-working",
+    "stopped-responding",
+    "lost-concurrency",
+    "majority-did-not-serve",
+];
 
 pub(super) struct Symptom {
     pub(super) violation: Violation,
@@ -42,10 +51,17 @@ impl Symptom {
     fn named(violation: Violation, parts: &[&str], headline: String) -> Symptom {
         let (id, title) =
             (Id::new(violation.property, parts), Title { headline, ..Title::default() });
+        // One stuck call shows in any of these ways, by which request meets it first.
+        let is_outage =
+            violation.property == Property::RECOVERY && OUTAGES.contains(&&*violation.flaw);
+        let (id, former) = match is_outage {
+            true => (Id::new(Property::RECOVERY, &["did-not-serve"]), Some(id)),
+            false => (id, None),
+        };
         Symptom {
             violation,
             id,
-            former: None,
+            former,
             is_unspecific: false,
             site: None,
             subtests: Vec::new(),
@@ -297,12 +313,14 @@ fn others(first: &Violation, plan: &Plan, execution: &Recorded) -> Vec<Evidence>
     }
     if property == Property::CONFIRMATION {
         let (timeline, budget) = (&Timeline::of(execution), &Budget::default());
-        all.extend(confirmation::violations(&RecordedRun::new(
-            execution,
-            timeline,
-            plan.terms(),
-            budget,
-        )));
+        let run = &RecordedRun::new(execution, timeline, plan.terms(), budget);
+        for found in confirmation::violations(run) {
+            if let chaos_property::Verdict::Invalid(evidence) =
+                timeliness::judge(property, plan, run, found)
+            {
+                all.push(*evidence);
+            }
+        }
     }
     if property == Property::INVARIANTS {
         for invariant in

@@ -10,7 +10,7 @@ use chaos_plan::facts::{RecordedRun, compat};
 use chaos_property::{Definition, Fact, Traced, Verdict};
 use std::collections::BTreeMap;
 
-pub(super) static PROPERTY: Definition = Definition {
+pub(crate) static PROPERTY: Definition = Definition {
     name: "agreement",
     about: "after elections all live nodes follow the same leader",
     demands: "Once the time for elections is over and the network is whole, all live nodes must \
@@ -20,7 +20,7 @@ pub(super) static PROPERTY: Definition = Definition {
     check: |run| compat::check(run, check),
 };
 
-pub(super) fn check(run: &RecordedRun<'_>) -> Verdict {
+pub(crate) fn check(run: &RecordedRun<'_>) -> Verdict {
     let view = match settled::view(run) {
         Ok(view) => view,
         Err(reason) => return Verdict::Unknown(reason),

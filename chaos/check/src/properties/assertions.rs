@@ -5,7 +5,7 @@ use chaos_plan::facts::{Recorded, compat};
 use chaos_property::{Definition, Verdict};
 use chaos_text::text::shortened;
 
-pub(super) static PROPERTY: Definition = Definition {
+pub(crate) static PROPERTY: Definition = Definition {
     name: "assertions",
     about: "no assertion of an Antithesis SDK fails",
     demands: "No `always` assertion of a node, a client or a test command may be false, and no `unreachable` one may be \
@@ -20,7 +20,7 @@ pub(crate) fn exist(execution: &Recorded) -> bool {
     chaos_plan::facts::notes::Assertion::declared(execution).next().is_some()
 }
 
-pub(super) fn check(execution: &Recorded) -> Verdict {
+pub(crate) fn check(execution: &Recorded) -> Verdict {
     let failed = Note::all(execution).find_map(|(traced, note)| match note {
         Note::Assertion(hit) if hit.is_violation() => Some((traced, hit)),
         _ => None,

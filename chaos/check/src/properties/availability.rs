@@ -10,9 +10,11 @@ use super::connections::{Connections, Span};
 use chaos_client::GaveUp;
 use chaos_consensus::evidence::{At, last_roles, named, role};
 use chaos_node::{Nanos, NodeId};
-use chaos_property::{Definition, Fact, OVERLOADED, Operation, Run, Verdict};
+use chaos_plan::facts::RecordedRun;
+use chaos_plan::plan::Plan;
+use chaos_property::{Definition, Fact, Operation, Run, Terms, Verdict};
 
-pub(super) static PROPERTY: Definition = Definition {
+pub(crate) static PROPERTY: Definition = Definition {
     name: "availability",
     about: "clients are served while a majority of nodes is connected",
     demands: "While a majority of nodes is healthy and connected, the cluster must serve within the \
@@ -21,6 +23,17 @@ pub(super) static PROPERTY: Definition = Definition {
     timed: true,
     check: |run| check(run, &Connections::of(run)),
 };
+
+pub(crate) fn of_plan(plan: &Plan, run: &RecordedRun<'_>) -> Verdict {
+    match plan.failover_limit() {
+        None if plan.target.server.is_none() => check(run, &Connections::of(run)),
+        None => with_writes(run),
+        limit => {
+            let terms = Terms { failover: run.terms.failover.and(limit), ..run.terms };
+            with_writes(&Run { terms, ..**run })
+        }
+    }
+}
 
 fn check(run: &Run<'_>, connections: &Connections<'_>) -> Verdict {
     let Some(failover) = run.terms.failover else { return Verdict::Valid };
@@ -45,10 +58,7 @@ fn check(run: &Run<'_>, connections: &Connections<'_>) -> Verdict {
             if !run.timeline.operations.iter().any(|op| waits(op, asked) && counts(op)) {
                 continue;
             }
-            return match run.were_clients_late(failover) {
-                true => Verdict::Unknown(OVERLOADED.to_owned()),
-                false => refuted(run, silence, (from, to), &named(&nodes)),
-            };
+            return refuted(run, silence, (from, to), &named(&nodes));
         }
     }
     Verdict::Valid
@@ -80,9 +90,6 @@ pub fn with_writes(run: &Run<'_>) -> Verdict {
             };
             let to = *last + run.terms.operation;
             let Some(nodes) = connections.majority(None, (from, to)) else { continue };
-            if run.were_clients_late(failover) {
-                return Verdict::Unknown(OVERLOADED.to_owned());
-            }
             let nodes = named(&nodes);
             let summary = format!(
                 "no write was served from {} to {} although {nodes} were connected",

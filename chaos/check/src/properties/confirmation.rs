@@ -6,16 +6,14 @@
 use chaos_checker::Value;
 use chaos_consensus::evidence::{At, described};
 use chaos_node::Nanos;
-use chaos_plan::facts::notes::{Exchange, Note};
+use chaos_plan::facts::notes::Exchange;
 use chaos_plan::facts::{RecordedRun, compat};
 use chaos_plan::faults::was_injected;
 use chaos_plan::quantities::count;
-use chaos_property::{
-    Definition, Evidence, FaultRecord, OVERLOADED, Operation, Run, Verdict, is_late,
-};
+use chaos_property::{Definition, FaultRecord, Operation, Run, Verdict};
 use std::collections::BTreeMap;
 
-pub(super) static PROPERTY: Definition = Definition {
+pub(crate) static PROPERTY: Definition = Definition {
     name: "confirmation",
     about: "each acknowledged submission is done eventually, and stays done",
     demands: "After the faults, `confirm` must find each acknowledged `submit` done. Once it has, it must never \
@@ -27,16 +25,13 @@ pub(super) static PROPERTY: Definition = Definition {
 
 const ID_REUSED: &str = "id-reused";
 const UNDONE: &str = "confirmed-then-undone";
-/// The flaws that waiting cannot repair.
-pub(crate) const FINAL_FLAWS: [&str; 2] = [ID_REUSED, UNDONE];
-
 struct Submission<'a> {
     submit: &'a Operation<'a>,
     /// In the order of their calls.
     confirms: Vec<&'a Operation<'a>>,
 }
 
-pub(super) fn check(run: &RecordedRun<'_>) -> Verdict {
+pub(crate) fn check(run: &RecordedRun<'_>) -> Verdict {
     let all = submissions(&run.timeline.operations);
     if all.is_empty() {
         return Verdict::Unknown("no `submit` was acknowledged".to_owned());
@@ -46,13 +41,12 @@ pub(super) fn check(run: &RecordedRun<'_>) -> Verdict {
 }
 
 /// One of each flaw. Work that was undone does not also count as never done.
-pub(crate) fn violations(run: &RecordedRun<'_>) -> Vec<Evidence> {
+pub(crate) fn violations(run: &RecordedRun<'_>) -> Vec<Verdict> {
     let mut all = submissions(&run.timeline.operations);
     let earlier = [reused_id(&all, run), all.iter().find_map(|it| it.undone(run))];
     all.retain(|it| !it.confirms.iter().any(|confirm| is(true, confirm)));
-    let has_waited = Note::decided(run.execution).is_none();
-    let verdicts = earlier.into_iter().flatten().chain(has_waited.then(|| unconfirmed(&all, run)));
-    verdicts.filter_map(|it| if let Verdict::Invalid(it) = it { Some(*it) } else { None }).collect()
+    let later = Some(unconfirmed(&all, run)).filter(|verdict| *verdict != Verdict::Valid);
+    earlier.into_iter().chain([later]).flatten().collect()
 }
 
 /// The acknowledged ones, in the order of their calls.
@@ -164,9 +158,6 @@ fn unconfirmed(all: &[Submission<'_>], run: &RecordedRun<'_>) -> Verdict {
     let Some(last) = confirms.last().filter(|last| last.call.time.0 >= healed.0) else {
         return Verdict::Unknown("the run ended before all submissions were confirmed".to_owned());
     };
-    if is_late(run.execution, run.terms.recovery) {
-        return Verdict::Unknown(format!("a submission was not done in time, but {OVERLOADED}"));
-    }
     let summary = format!(
         "{} was acknowledged at {}, and still not confirmed at {}{} ({} of {} were not, {} after the faults ended){}",
         submit.call.value,

@@ -13,7 +13,7 @@ use chaos_node::{Nanos, is_compare_and_set};
 use chaos_property::{Definition, Evidence, Operation, Run, Verdict};
 use std::collections::{BTreeMap, BTreeSet};
 
-pub(super) static EVENTUAL: Definition = Definition {
+pub(crate) static EVENTUAL: Definition = Definition {
     name: "eventual",
     about: "reads may lag, but each node has the last writes once it has settled",
     demands: "A read may return any value that was written. From `settle` after the last fault on, each node must \
@@ -23,7 +23,7 @@ pub(super) static EVENTUAL: Definition = Definition {
     check: eventual,
 };
 
-pub(super) static READ_YOUR_WRITES: Definition = Definition {
+pub(crate) static READ_YOUR_WRITES: Definition = Definition {
     name: "read-your-writes",
     about: "a client never reads a value that is older than its own write",
     demands: "After a client's write was acknowledged, its reads must show that write or a later one.",
@@ -32,7 +32,7 @@ pub(super) static READ_YOUR_WRITES: Definition = Definition {
     check: |run| session(run, Guarantee::ReadYourWrites),
 };
 
-pub(super) static MONOTONIC_READS: Definition = Definition {
+pub(crate) static MONOTONIC_READS: Definition = Definition {
     name: "monotonic-reads",
     about: "a client never reads a value that is older than one it has read",
     demands: "After a client has read a write, its reads must show that write or a later one.",
@@ -52,7 +52,7 @@ fn is_read(operation: &Operation<'_>) -> bool {
 }
 
 fn eventual(run: &Run<'_>) -> Verdict {
-    let settled = match run.settled() {
+    let settled = match run.end_of_settle() {
         Ok(time) => time,
         Err(reason) => return Verdict::Unknown(reason),
     };

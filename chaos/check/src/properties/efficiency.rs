@@ -3,7 +3,7 @@
 use chaos_checker::EventType;
 use chaos_property::{Definition, Run, Verdict};
 
-pub(super) static PROPERTY: Definition = Definition {
+pub(crate) static PROPERTY: Definition = Definition {
     name: "efficiency",
     about: "nodes send no more messages for an operation than stated",
     demands: "Nodes must not send each other more messages for an operation than the workload allows.",

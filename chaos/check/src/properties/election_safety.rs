@@ -11,7 +11,7 @@ use chaos_plan::election::{AMBIGUOUS_TERM, TERM_ZERO};
 use chaos_property::{Definition, Fact, RoleSpan, Run, Timeline, Traced, Verdict};
 use std::collections::BTreeMap;
 
-pub(super) static PROPERTY: Definition = Definition {
+pub(crate) static PROPERTY: Definition = Definition {
     name: "election-safety",
     about: "at most one leader per term",
     demands: "A term may have at most one leader: with two, both could accept writes that \

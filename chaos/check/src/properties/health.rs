@@ -5,7 +5,7 @@
 use chaos_consensus::evidence::At;
 use chaos_plan::facts::probe::{Samples, Stage};
 use chaos_plan::facts::{RecordedRun, compat};
-use chaos_property::{Definition, Fact, OVERLOADED, Verdict, is_late};
+use chaos_property::{Definition, Fact, Verdict};
 
 /// The topic of a note about a healthy node.
 pub const HEALTHY: &str = "healthy";
@@ -14,7 +14,7 @@ pub const UNHEALTHY: &str = "unhealthy";
 /// The topic of a note about an exit that is no crash.
 pub const EXITED: &str = "exit";
 
-pub(super) static PROPERTY: Definition = Definition {
+pub(crate) static PROPERTY: Definition = Definition {
     name: "health",
     about: "every container is healthy again once faults are over",
     demands: "After the last fault, and within `recovery` if that is set, every container that is no job must pass its health check, \
@@ -24,7 +24,7 @@ pub(super) static PROPERTY: Definition = Definition {
     check: |run| compat::check(run, check),
 };
 
-pub(super) fn check(run: &RecordedRun<'_>) -> Verdict {
+pub(crate) fn check(run: &RecordedRun<'_>) -> Verdict {
     let Some(healed) = run.execution.phases.healed else {
         return Verdict::Unknown("the faults never ended".to_owned());
     };
@@ -39,13 +39,7 @@ pub(super) fn check(run: &RecordedRun<'_>) -> Verdict {
     unhealthy.retain(|sample| !samples.unfinished.contains(&sample.node));
     unhealthy.dedup_by_key(|sample| sample.node);
     let Some(first) = unhealthy.first() else { return unchecked() };
-    let (reason, allowed) = (first.reason(), run.terms.settle + run.terms.recovery);
-    if is_late(run.execution, allowed) {
-        return Verdict::Unknown(format!(
-            "{} was not healthy in time, but {OVERLOADED}",
-            first.node
-        ));
-    }
+    let reason = first.reason();
     let waited = At(traced.time.saturating_sub(healed));
     let summary = format!("{} was not healthy {waited} after the last fault: {reason}", first.node);
     let mut facts = vec![Fact::at(healed, "all faults were over".to_owned())];
@@ -79,6 +73,6 @@ mod tests {
         assert!(summary.ends_with("its check failed"), "{summary}");
         let execution = Execution { lag: Nanos::from_secs(9), ..sick.execution };
         let late = check(Recorded { execution, ..sick });
-        is_unknown(&late, &format!("n2 was not healthy in time, but {OVERLOADED}"));
+        is_unknown(&late, OVERLOADED);
     }
 }

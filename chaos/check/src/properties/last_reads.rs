@@ -17,7 +17,7 @@ pub(super) struct LastReads<'a> {
 
 /// The last reads, or why the run has none.
 pub(super) fn last_reads<'a>(run: &Run<'a>) -> Result<LastReads<'a>, String> {
-    let settled = run.settled()?;
+    let settled = run.end_of_settle()?;
     let mut last = BTreeMap::new();
     for operation in run.timeline.operations.iter().filter(|operation| operation.call.f == "read") {
         if let Some(node) = operation.ok().and_then(|end| end.node.as_deref())
@@ -97,7 +97,7 @@ pub(super) mod tests {
 
     /// Judges a run whose faults end after 1 s. Nodes have 100 ms to agree.
     pub(in crate::properties) fn judged(
-        property: &Definition,
+        property: &'static Definition,
         script: impl FnOnce(&mut Clients),
     ) -> Verdict {
         let phases = Phases {
@@ -114,7 +114,7 @@ pub(super) mod tests {
     }
 
     /// Judges a run that ended with its faults.
-    pub(in crate::properties) fn unsettled(property: &Definition) -> Verdict {
+    pub(in crate::properties) fn unsettled(property: &'static Definition) -> Verdict {
         let end = MS(1_000);
         let phases = Phases { healed: Some(end), end, ..Phases::default() };
         let mut plan = plan();

@@ -12,9 +12,9 @@
 use super::connections::{Connections, Span};
 use chaos_consensus::evidence::{At, named};
 use chaos_node::{Nanos, Role};
-use chaos_property::{Definition, Fact, OVERLOADED, RoleSpan, Run, Verdict, is_late};
+use chaos_property::{Definition, Fact, RoleSpan, Run, Verdict};
 
-pub(super) static PROPERTY: Definition = Definition {
+pub(crate) static PROPERTY: Definition = Definition {
     name: "leadership",
     about: "a leader stays while it reaches a majority, and steps down if it does not",
     demands: "A rejoining node must not depose a leader that reaches a majority, and \
@@ -24,27 +24,21 @@ pub(super) static PROPERTY: Definition = Definition {
     check: |run| check(run, None),
 };
 
-/// If the tester was later than this part of the time, the nodes may have missed heartbeats too.
-const TOO_LARGE_A_PART: u64 = 20;
+pub(crate) const DEPOSED: &str = "leader-deposed";
 
-/// `overtime` replaces the time in which a leader must step down.
-pub(crate) fn check(run: &Run<'_>, overtime: Option<Nanos>) -> Verdict {
+/// `limit` replaces the time in which a leader must step down.
+pub(crate) fn check(run: &Run<'_>, limit: Option<Nanos>) -> Verdict {
     if run.timeline.roles.is_empty() {
         return Verdict::Unknown("no node reported its role".to_owned());
     }
     let Some(time) = run.terms.failover else { return Verdict::Valid };
     let connections = Connections::of(run);
     let mut leaders = run.timeline.roles.iter().filter(|span| span.role == Role::Leader);
-    let alone = leaders
-        .clone()
-        .find_map(|leader| alone(run, &connections, leader, overtime.unwrap_or(time)));
-    let deposed = leaders.find_map(|leader| deposed(run, &connections, leader, time));
-    match (alone, deposed) {
-        (None, None) => Verdict::Valid,
-        (Some(refuted), _) if !is_late(run.execution, time) => refuted,
-        (_, Some(refuted)) if run.execution.lag <= time / TOO_LARGE_A_PART => refuted,
-        _ => Verdict::Unknown(OVERLOADED.to_owned()),
-    }
+    let alone =
+        leaders.clone().find_map(|leader| alone(run, &connections, leader, limit.unwrap_or(time)));
+    alone
+        .or_else(|| leaders.find_map(|leader| deposed(run, &connections, leader, time)))
+        .unwrap_or(Verdict::Valid)
 }
 
 /// The leader lost its office without a cause.
@@ -100,7 +94,7 @@ fn without_cause(
         let text = format!("entered term {}, as the first node", cause.term);
         Fact::of(cause.node, cause.from, text)
     }));
-    Verdict::refuted("leader-deposed", summary, facts)
+    Verdict::refuted(DEPOSED, summary, facts)
 }
 
 /// No majority could answer the leader, but it did not step down.

@@ -12,7 +12,7 @@ use chaos_plan::quantities;
 use chaos_property::{Definition, Fact, Traced, Verdict};
 use std::collections::BTreeMap;
 
-pub(super) static PROPERTY: Definition = Definition {
+pub(crate) static PROPERTY: Definition = Definition {
     name: "lease-exclusive",
     about: "at most one valid lease holder at any instant",
     demands: "Two nodes must never hold valid leases of the same resource at the same instant of \

@@ -10,7 +10,7 @@ use chaos_node::{LeaseFact, Nanos, NodeId, Observation};
 use chaos_property::{Definition, Traced, Verdict};
 use std::collections::BTreeMap;
 
-pub(super) static PROPERTY: Definition = Definition {
+pub(crate) static PROPERTY: Definition = Definition {
     name: "lease-fencing",
     about: "no mutation under an expired or outdated lease",
     demands: "A replica may only change under a lease that had not expired by its holder's clock, \

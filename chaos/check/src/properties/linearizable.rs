@@ -12,7 +12,7 @@ use chaos_node::{LOCK, Nanos};
 use chaos_property::{Definition, Evidence, Execution, Run, Terms, Verdict};
 use std::collections::{BTreeMap, BTreeSet};
 
-pub(super) static PROPERTY: Definition = Definition {
+pub(crate) static PROPERTY: Definition = Definition {
     name: "linearizable",
     about: "every key behaves as if operations happened one at a time",
     demands: "Every operation must seem to take effect once, at one instant between its call and \

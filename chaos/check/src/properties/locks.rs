@@ -10,11 +10,11 @@ use chaos_client::GaveUp;
 use chaos_consensus::evidence::At;
 use chaos_node::Nanos;
 use chaos_node::behaviour::{ACQUIRE, RELEASE, RENEW, is_final_owner};
-use chaos_property::{Definition, Fact, OVERLOADED, Operation, Run, Verdict};
+use chaos_property::{Definition, Fact, Operation, Run, Verdict};
 use chaos_text::text::bare;
 use std::collections::{BTreeMap, BTreeSet};
 
-pub(super) static EXCLUSION: Definition = Definition {
+pub(crate) static EXCLUSION: Definition = Definition {
     name: "mutual-exclusion",
     about: "a lock never has two holders at once",
     demands: "No owner may get a lock while another holds it. An owner holds it until its release, or for `lease` \
@@ -24,7 +24,7 @@ pub(super) static EXCLUSION: Definition = Definition {
     check: |run| exclusion(run, None),
 };
 
-pub(super) static LIVENESS: Definition = Definition {
+pub(crate) static LIVENESS: Definition = Definition {
     name: "lock-liveness",
     about: "each lock can be acquired in the end",
     demands: "Once the faults are over, a new owner must get each lock: after each possible owner has sent a release, or with `lease` without that.",
@@ -164,9 +164,6 @@ pub(crate) fn liveness(run: &Run<'_>, lease: Option<Nanos>, needs_ids: bool) -> 
         match attempts[..] {
             _ if is_orphaned => {}
             [.., last] if succeeded(last).is_some() => {}
-            [_, ..] if run.were_clients_late(run.terms.recovery) => {
-                unknown = Some(OVERLOADED.to_owned());
-            }
             [_, ..] if let Some(error) = misunderstood(&attempts, operations) => {
                 unknown = Some(format!(
                     "nobody is known to have acquired {} in the end: {error}",

@@ -3,12 +3,14 @@
 
 use chaos_node::NodeId;
 use chaos_plan::crash_reports::{OOM_KILLED, Report, STILL_RUNNING};
-use chaos_plan::facts::{Recorded, compat};
+use chaos_plan::facts::probe::{Samples, Stage};
+use chaos_plan::facts::{Recorded, RecordedRun, compat};
+use chaos_plan::plan::Plan;
 use chaos_plan::stack_trace::CrashCause;
 use chaos_property::{Crash, Definition, Evidence, Fact, NodeRecord, Verdict};
 use chaos_text::text::shortened;
 
-pub(super) static PROPERTY: Definition = Definition {
+pub(crate) static PROPERTY: Definition = Definition {
     name: "no-crash",
     about: "no node exits by itself or logs a crash",
     demands: "No node may exit by itself, or log a crash such as a panic.",
@@ -17,7 +19,18 @@ pub(super) static PROPERTY: Definition = Definition {
     check: |run| compat::check(run, |run| check(run.execution)),
 };
 
-pub(super) fn check(execution: &Recorded) -> Verdict {
+/// An exit that ends the first boot is more likely a wrong workload, unless the node is known to boot otherwise.
+pub(crate) fn of_plan(plan: &Plan, run: &RecordedRun<'_>) -> Verdict {
+    let has_exited_in_boot = Samples::of(run.execution, Stage::Boot).is_some();
+    match &run.execution.trouble {
+        Some(error) if has_exited_in_boot && !plan.baseline.can_boot => {
+            Verdict::Unknown(error.clone())
+        }
+        _ => check(run.execution),
+    }
+}
+
+pub(crate) fn check(execution: &Recorded) -> Verdict {
     let crashed = |(id, node): (NodeId, &NodeRecord)| node.crashed.clone().map(|crash| (id, crash));
     let mut crashes: Vec<_> = (1..).map(NodeId).zip(&execution.nodes).filter_map(crashed).collect();
     crashes.sort_by_key(|(_, crash)| crash.time);

@@ -14,7 +14,7 @@ use chaos_node::behaviour::POLL;
 use chaos_property::{Definition, Operation, Run, Timeline, Verdict};
 use std::collections::BTreeMap;
 
-pub(super) static PROPERTY: Definition = Definition {
+pub(crate) static PROPERTY: Definition = Definition {
     name: "offsets",
     about: "each message of a log has one offset, and no consumer misses any",
     demands: "Each message must have one offset, and each offset one message. A consumer must get messages in \
@@ -380,11 +380,13 @@ mod tests {
 
     #[test]
     fn a_poll_without_a_response_explains_one_jump_of_a_consumer() {
+        static KEEPS_POSITION: super::Definition =
+            super::Definition { check: |run| super::check(run, true), ..PROPERTY };
         let jump = |clients: &mut Clients, key, outcome| {
             clients.did(8, (62, 65), ("poll", key, Value::Nil), Err(outcome));
             poll(clients, 70, 2, 1, &[]);
         };
-        is_valid(&judged(&PROPERTY, |clients| {
+        is_valid(&judged(&KEEPS_POSITION, |clients| {
             jump(send(clients), "k1", EventType::Info);
             poll(clients, 80, 2, 1, &[]);
             poll(clients, 1_200, 1, 0, &[(0, 70), (2, 71)]);
@@ -392,7 +394,7 @@ mod tests {
         for (key, outcome, next) in
             [("k1", EventType::Fail, 1), ("k2", EventType::Info, 1), ("k1", EventType::Info, 3)]
         {
-            let verdict = judged(&PROPERTY, |clients| {
+            let verdict = judged(&KEEPS_POSITION, |clients| {
                 jump(send(clients), key, outcome);
                 poll(clients, 80, 2, next, &[]);
             });

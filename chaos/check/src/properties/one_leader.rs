@@ -12,10 +12,10 @@ use chaos_consensus::evidence::At;
 use chaos_node::{Nanos, NodeId};
 use chaos_plan::election::DOUBTFUL_CLAIM;
 use chaos_plan::plan::server::ServerPlan;
-use chaos_property::{Definition, Fact, OVERLOADED, Operation, Run, Timeline, Verdict};
+use chaos_property::{Definition, Fact, Operation, Run, Timeline, Verdict};
 use std::collections::BTreeMap;
 
-pub(super) static PROPERTY: Definition = Definition {
+pub(crate) static PROPERTY: Definition = Definition {
     name: "one-leader",
     about: "two nodes never lead at the same time",
     demands: "No node may claim to lead while another node leads: both could hand out the same resource.",
@@ -73,9 +73,6 @@ pub(crate) fn by_reports(server: &ServerPlan, run: &Run<'_>) -> Verdict {
         }
         return Verdict::Valid;
     };
-    if length <= overlap::tolerance(server) + run.execution.lag * 2 {
-        return Verdict::Unknown(OVERLOADED.to_owned());
-    }
     let summary =
         format!("{old} and {new} both ran and led for {}, from {} on", At(length), At(from));
     let facts = vec![

@@ -6,7 +6,7 @@ use chaos_node::{Observation, Value};
 use chaos_property::{Definition, Traced, Verdict};
 use rustc_hash::FxHashMap;
 
-pub(super) static PROPERTY: Definition = Definition {
+pub(crate) static PROPERTY: Definition = Definition {
     name: "one-value",
     about: "no two nodes learn different values for a decree",
     demands: "Once a value is chosen for a decree, no node may ever learn that another one was.",

@@ -10,10 +10,10 @@ use chaos_consensus::evidence::At;
 use chaos_node::Nanos;
 use chaos_plan::facts::{Recorded, RecordedRun, compat};
 use chaos_plan::plan::Plan;
-use chaos_property::{Definition, OVERLOADED, Operation, Run, Timeline, Verdict, is_late};
+use chaos_property::{Definition, Operation, Run, Timeline, Verdict};
 use std::collections::BTreeMap;
 
-pub(super) static DELIVERY: Definition = Definition {
+pub(crate) static DELIVERY: Definition = Definition {
     name: "queue-delivery",
     about: "a queue loses no message, and makes none up",
     demands: "Each message that a queue accepted must be delivered until a consumer acknowledges it. Each \
@@ -23,7 +23,7 @@ pub(super) static DELIVERY: Definition = Definition {
     check: |run| compat::check(run, delivery),
 };
 
-pub(super) static ONCE: Definition = Definition {
+pub(crate) static ONCE: Definition = Definition {
     name: "queue-once",
     about: "no message is delivered again after a consumer acknowledged it",
     demands: "Only one consumer may finish a message, and then it must not be delivered again.",
@@ -32,7 +32,7 @@ pub(super) static ONCE: Definition = Definition {
     check: |run| each(run, |queue| queue.duplicate(queue.has_acks)),
 };
 
-pub(super) static ORDER: Definition = Definition {
+pub(crate) static ORDER: Definition = Definition {
     name: "queue-order",
     about: "messages are first delivered in the order in which they were sent",
     demands: "A message must not be delivered while one that was accepted earlier has never been delivered.",
@@ -79,7 +79,7 @@ pub fn excused_losses(plan: &Plan, execution: &Recorded) -> u64 {
     queues.values().map(|queue| queue.missing(execution).excused as u64).sum()
 }
 
-pub(super) fn delivery(run: &RecordedRun<'_>) -> Verdict {
+pub(crate) fn delivery(run: &RecordedRun<'_>) -> Verdict {
     each(run, |queue| queue.made_up().or_else(|| queue.lost(run)))
 }
 
@@ -88,7 +88,7 @@ pub(crate) fn at_most_once(run: &Run<'_>) -> Verdict {
     each(run, |queue| queue.duplicate(false))
 }
 
-pub(super) fn order(run: &RecordedRun<'_>) -> Verdict {
+pub(crate) fn order(run: &RecordedRun<'_>) -> Verdict {
     each(run, |queue| queue.overtaken(run.execution))
 }
 
@@ -179,11 +179,6 @@ impl<'a> Queue<'a> {
         let Some(last) = self.last_dequeue.as_ref().filter(is_final) else {
             return Some(Verdict::Unknown("a queue could not be emptied at the end".to_owned()));
         };
-        if is_late(run.execution, run.terms.recovery) {
-            return Some(Verdict::Unknown(format!(
-                "a message did not come in time, but {OVERLOADED}"
-            )));
-        }
         let (flaw, fate) = match message.deliveries.last() {
             None => ("message-lost", "was never delivered".to_owned()),
             Some(it) => (
@@ -314,7 +309,7 @@ mod tests {
         Recorded { execution, ..notes::execution(&exchanges) }
     }
 
-    fn verdict(property: &Definition, steps: &str) -> String {
+    fn verdict(property: &'static Definition, steps: &str) -> String {
         match judge(property, &plan(), &execution(steps)) {
             Verdict::Valid => "valid".to_owned(),
             Verdict::Unknown(_) => "unknown".to_owned(),

@@ -6,18 +6,17 @@
 use chaos_checker::EventType;
 use chaos_consensus::evidence::{At, last_roles, named, role};
 use chaos_node::{Nanos, NodeId, Observation, Role};
-use chaos_plan::facts::notes::{Exchange, Note};
+use chaos_plan::facts::notes::Exchange;
 use chaos_plan::facts::probe::{Probe, Samples, Stage};
 use chaos_plan::facts::{RecordedRun, compat};
 use chaos_plan::faults::{Outage, outage};
 use chaos_plan::plan::Plan;
-use chaos_property::{
-    Definition, Evidence, Fact, FaultRecord, OVERLOADED, RoleSpan, Run, Timeline, Verdict,
-};
+use chaos_property::{Definition, Evidence, Fact, FaultRecord, RoleSpan, Run, Timeline, Verdict};
 use chaos_text::text::shortened;
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
 
-pub(super) static PROPERTY: Definition = Definition {
+pub(crate) static PROPERTY: Definition = Definition {
     name: "recovery",
     about: "the cluster serves again once faults are over",
     demands: "Once all faults are over, the cluster must serve again, within `recovery` if that is set: every key can be \
@@ -25,12 +24,27 @@ pub(super) static PROPERTY: Definition = Definition {
         must also serve after each death of a node.",
     source: "",
     timed: true,
-    check: |run| compat::check(run, |run| check(true, run)),
+    check: |run| compat::check(run, |run| check(Deadline::default(), run)),
 };
 
+/// What the cluster had beyond the time that the workload allows.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Deadline {
+    /// It had at least until then.
+    pub waited_until: Nanos,
+    /// It may serve this much later.
+    pub stalled: Nanos,
+}
+
+impl Deadline {
+    fn allowed_since(self, fault: Nanos, run: &Run<'_>) -> Nanos {
+        (run.terms.settle + run.terms.recovery).max(self.waited_until.saturating_sub(fault))
+    }
+}
+
 /// Also says what the control of a drill has shown.
-pub(crate) fn of_plan(plan: &Plan, run: &RecordedRun<'_>) -> Verdict {
-    let mut verdict = check(plan.has_deadline(), run);
+pub(crate) fn of_plan(plan: &Plan, deadline: Deadline, run: &RecordedRun<'_>) -> Verdict {
+    let mut verdict = check(deadline, run);
     if let Verdict::Invalid(evidence) = &mut verdict
         && plan.baseline.survives_death
         && evidence.flaw == "majority-did-not-serve"
@@ -41,46 +55,23 @@ pub(crate) fn of_plan(plan: &Plan, run: &RecordedRun<'_>) -> Verdict {
     verdict
 }
 
-/// Without a deadline, the cluster has had all the time until the run ended.
-pub(crate) fn check(has_deadline: bool, run: &RecordedRun<'_>) -> Verdict {
-    let allowed = run.terms.settle + run.terms.recovery;
-    let allowed_since = |time| {
-        if has_deadline {
-            allowed
-        } else {
-            allowed.max(run.execution.phases.end.saturating_sub(time))
-        }
-    };
-    match judge(run, &allowed_since) {
-        // Only the wait after the faults is extended on a busy machine.
-        Verdict::Invalid(_)
-            if run.execution.phases.healed.is_none() && run.were_clients_late(allowed) =>
-        {
-            Verdict::Unknown(format!("the cluster did not serve in time, but {OVERLOADED}"))
-        }
-        verdict => verdict,
-    }
-}
-
-fn judge(run: &RecordedRun<'_>, allowed_since: &dyn Fn(Nanos) -> Nanos) -> Verdict {
+fn check(deadline: Deadline, run: &RecordedRun<'_>) -> Verdict {
     let phases = run.execution.phases;
     let Some(healed) = phases.healed else {
         // A cluster that never served at all, although it had the time, does not recover either.
         return match phases.ready {
             None if phases.end >= run.terms.recovery => {
-                failed(run, Nanos::ZERO, allowed_since(Nanos::ZERO))
+                failed(run, Nanos::ZERO, deadline.allowed_since(Nanos::ZERO, run))
             }
             Some(_) | None => Verdict::Unknown("the faults never ended".to_owned()),
         };
     };
-    let allowed = allowed_since(healed);
-    let deadline = healed + allowed;
-    let excused = Note::stalled(run.execution).unwrap_or_default();
+    let allowed = deadline.allowed_since(healed, run);
     match phases.recovered {
-        Some(recovered) if recovered <= deadline + excused => {
-            compared(run, healed).unwrap_or_else(|| drilled(run, recovered, allowed_since))
+        Some(recovered) if recovered <= healed + allowed + deadline.stalled => {
+            compared(run, healed).unwrap_or_else(|| drilled(run, recovered, deadline))
         }
-        None if phases.end < deadline => {
+        None if phases.end < healed + allowed => {
             Verdict::Unknown("the run ended before the time to recover was over".to_owned())
         }
         Some(_) | None => failed(run, healed, allowed),
@@ -104,7 +95,7 @@ fn failed(run: &Run<'_>, healed: Nanos, allowed: Nanos) -> Verdict {
                 "the cluster did not serve again within {} after the last fault: {}{}",
                 At(allowed),
                 unread(&silent, run.terms.final_reads.len()),
-                last_error(run, healed)
+                last_error(run, healed..=deadline)
             );
             ("did-not-serve", summary)
         }
@@ -123,8 +114,9 @@ fn failed(run: &Run<'_>, healed: Nanos, allowed: Nanos) -> Verdict {
 }
 
 /// The end of a sentence about reads that failed. Errors of operations from before the faults ended do not explain them.
-fn last_error(run: &Run<'_>, healed: Nanos) -> String {
-    let mut later = run.timeline.operations.iter().rev().filter(|it| it.call.time.0 >= healed.0);
+fn last_error(run: &Run<'_>, wait: RangeInclusive<Nanos>) -> String {
+    let operations = run.timeline.operations.iter().rev();
+    let mut later = operations.filter(|operation| wait.contains(&Nanos(operation.call.time.0)));
     if let Some(error) = later.clone().find_map(|it| it.end?.error.as_deref()) {
         return format!("; the last error: {}", shortened(error, 300));
     }
@@ -142,6 +134,9 @@ fn compared(run: &RecordedRun<'_>, healed: Nanos) -> Option<Verdict> {
     let request = request(run, node, probe).map(|it| format!(": {it}")).unwrap_or_default();
     let (flaw, before) = match probe {
         Probe::Succeeds(f) => ("stopped-working", format!("`{f}` succeeded at {node}")),
+        Probe::Reliable(f) => {
+            ("stopped-working", format!("`{f}` succeeded several times in a row at {node}"))
+        }
         Probe::ShowsWrites => ("stays-stale", format!("new writes became visible at {node}")),
         Probe::Concurrent(reads) => {
             ("lost-concurrency", format!("{reads} concurrent reads succeeded at {node}"))
@@ -161,19 +156,19 @@ fn compared(run: &RecordedRun<'_>, healed: Nanos) -> Option<Verdict> {
 
 /// The request by which an operation first succeeded at a node.
 fn request(run: &RecordedRun<'_>, node: NodeId, probe: &Probe) -> Option<Exchange> {
-    let Probe::Succeeds(f) = probe else { return None };
+    let (Probe::Succeeds(f) | Probe::Reliable(f)) = probe else { return None };
     let mut ends = run.execution.history.iter().filter(|it| it.kind == EventType::Ok && it.f == *f);
     Exchange::all(run.execution).remove(&ends.find(|it| it.node == Some(node.to_string()))?.index)
 }
 
 /// Judges the drill. Only its deaths come after the recovery.
-fn drilled(run: &Run<'_>, recovered: Nanos, allowed_since: &dyn Fn(Nanos) -> Nanos) -> Verdict {
+fn drilled(run: &Run<'_>, recovered: Nanos, deadline: Deadline) -> Verdict {
     let (phases, faults) = (run.execution.phases, &run.execution.faults);
     let deaths: Vec<&FaultRecord> = faults.iter().filter(|it| it.attempted >= recovered).collect();
     let Some(last) = deaths.last().filter(|_| phases.drilled.is_none()) else {
         return Verdict::Valid;
     };
-    let allowed = allowed_since(last.attempted);
+    let allowed = deadline.allowed_since(last.attempted, run);
     let deadline = last.attempted + allowed;
     if phases.end < deadline {
         return Verdict::Unknown("the run ended during the drill".to_owned());
@@ -282,11 +277,12 @@ fn list(keys: &BTreeSet<String>) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::{Note, PROPERTY};
+    use super::PROPERTY;
     use crate::testing::{Clients, Trace, invalid, is_unknown, is_valid, judge, plan};
     use chaos_checker::{EventType, Value};
     use chaos_node::{Nanos, NodeId};
     use chaos_plan::facts::Recorded;
+    use chaos_plan::facts::notes::Note;
     use chaos_property::{Crash, Execution, FaultRecord, Phases, Verdict};
 
     fn check(execution: &(impl Clone + Into<Recorded>)) -> Verdict {
@@ -432,10 +428,7 @@ mod tests {
         never.lag = Nanos::from_millis(160);
         invalid(check(&never));
         never.lag = Nanos::from_millis(170);
-        is_unknown(
-            &check(&never),
-            "the cluster did not serve in time, but the machine was overloaded",
-        );
+        is_unknown(&check(&never), "the machine was overloaded");
     }
 
     #[test]

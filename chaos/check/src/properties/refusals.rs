@@ -14,7 +14,7 @@ use chaos_text::text::shortened;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-pub(super) static PROPERTY: Definition = Definition {
+pub(crate) static PROPERTY: Definition = Definition {
     name: "refusals",
     about: "each refusal has a known reason, and that reason holds",
     demands: "A node may refuse an operation only for a reason that the workload's `refusals` list. What the \

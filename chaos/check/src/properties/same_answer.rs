@@ -4,7 +4,7 @@ use super::last_reads::node;
 use chaos_checker::maelstrom::guarantees::check_echoes;
 use chaos_property::{Definition, Run, Verdict};
 
-pub(super) static PROPERTY: Definition = Definition {
+pub(crate) static PROPERTY: Definition = Definition {
     name: "same-answer",
     about: "nodes return what they get",
     demands: "The response to an `echo` must be what the client sent.",

@@ -6,7 +6,7 @@ use chaos_checker::Budget;
 use chaos_checker::maelstrom::guarantees::counter::Sums;
 use chaos_property::{Definition, Operation, Run, Verdict};
 
-pub(super) static PROPERTY: Definition = Definition {
+pub(crate) static PROPERTY: Definition = Definition {
     name: "same-sum",
     about: "in the end every node knows the sum of all additions",
     demands: "Once faults are over and nodes had time to agree, each node must return the sum of all \
@@ -138,7 +138,7 @@ mod tests {
     }
 
     /// The additions in doubt allow each even sum below 2^20.
-    fn among_even_sums(property: &Definition, found: &[i64]) -> Verdict {
+    fn among_even_sums(property: &'static Definition, found: &[i64]) -> Verdict {
         judged(property, |clients| {
             add(clients, 0, 0, None);
             for power in 1..20 {
@@ -161,7 +161,7 @@ mod tests {
 
     #[test]
     fn too_many_possible_sums_are_unknown_and_hide_no_violation() {
-        let limited = Definition {
+        static LIMITED: Definition = Definition {
             check: |run| {
                 let budget = &Budget { configurations: 100, ..Budget::default() };
                 check(&Run { budget, ..*run })
@@ -169,8 +169,8 @@ mod tests {
             ..PROPERTY
         };
         let reason = "the additions in doubt have too many possible sums to check";
-        is_unknown(&among_even_sums(&limited, &[12_345]), reason);
-        assert_eq!(invalid(among_even_sums(&limited, &[12_345, -2])).flaw, "sum-too-low");
+        is_unknown(&among_even_sums(&LIMITED, &[12_345]), reason);
+        assert_eq!(invalid(among_even_sums(&LIMITED, &[12_345, -2])).flaw, "sum-too-low");
     }
 
     #[test]

@@ -1,10 +1,8 @@
 //! Every step of the workload's script holds.
 
-use chaos_property::{
-    Definition, Execution, Fact, OVERLOADED, ScriptEnd, ScriptFailure, Verdict, is_late,
-};
+use chaos_property::{Definition, Execution, Fact, ScriptEnd, ScriptFailure, Verdict};
 
-pub(super) static PROPERTY: Definition = Definition {
+pub(crate) static PROPERTY: Definition = Definition {
     name: "script",
     about: "every step of the script did what it says",
     demands: "The workload says step by step what happens and what must be seen: each step must \
@@ -19,15 +17,12 @@ fn check(execution: &Execution) -> Verdict {
         Some(ScriptEnd::Passed) => Verdict::Valid,
         Some(ScriptEnd::Unseen(why)) => Verdict::Unknown(why.clone()),
         None => Verdict::Unknown("the script did not reach its end".to_owned()),
-        Some(ScriptEnd::Failed(failure)) => failed(execution, failure),
+        Some(ScriptEnd::Failed(failure)) => failed(failure),
     }
 }
 
-fn failed(execution: &Execution, failure: &ScriptFailure) -> Verdict {
+fn failed(failure: &ScriptFailure) -> Verdict {
     let ScriptFailure { step, line, expected, seen, entered, time } = failure;
-    if is_late(execution, time.saturating_sub(*entered)) {
-        return Verdict::Unknown(format!("step {step} did not hold, but {OVERLOADED}"));
-    }
     let summary = format!("step {step} (line {line}): expected {expected}, found {seen}");
     let began = format!("step {step} (line {line}) began: expected {expected}");
     let facts = vec![Fact::at(*entered, began), Fact::at(*time, format!("found {seen}"))];
@@ -75,7 +70,7 @@ mod tests {
         is_unknown(&check(&Execution::default()), "the script did not reach its end");
         is_unknown(&check(&played(ScriptEnd::Unseen("dark".to_owned()))), "dark");
         let busy = Execution { lag: Nanos::from_millis(700), ..played(failure()) };
-        let reason = "step 3 did not hold, but the machine was overloaded";
-        is_unknown(&check(&busy), reason);
+        let verdict = crate::testing::judge(&super::PROPERTY, &crate::testing::plan(), &busy);
+        is_unknown(&verdict, "the machine was overloaded");
     }
 }

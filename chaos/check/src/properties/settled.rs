@@ -9,7 +9,7 @@ use chaos_plan::election::{
 };
 use chaos_plan::facts::RecordedRun;
 use chaos_plan::facts::probe::{Samples, Stage};
-use chaos_property::{Fact, OVERLOADED, OutageKind, RoleSpan, is_late};
+use chaos_property::{Fact, OutageKind, RoleSpan};
 use std::collections::BTreeMap;
 
 /// What a live node reported last.
@@ -32,9 +32,8 @@ pub(super) fn view<'a>(run: &RecordedRun<'a>) -> Result<View<'a>, String> {
     let (execution, timeline) = (run.execution, run.timeline);
     let waited = Samples::of(execution, Stage::Election);
     let time = match &waited {
-        Some(_) if is_late(execution, run.terms.recovery) => return Err(OVERLOADED.to_owned()),
         Some((traced, _)) => traced.time,
-        None => run.settled()?,
+        None => run.end_of_settle()?,
     };
     let mut nodes = BTreeMap::new();
     for node in run.alive(time) {

@@ -3,10 +3,10 @@
 //! over.
 
 use chaos_node::{Nanos, Role};
-use chaos_property::{Definition, Fact, OVERLOADED, RoleSpan, Run, Timeline, Verdict, is_late};
+use chaos_property::{Definition, Fact, RoleSpan, Run, Timeline, Verdict};
 use std::collections::BTreeSet;
 
-pub(super) static PROPERTY: Definition = Definition {
+pub(crate) static PROPERTY: Definition = Definition {
     name: "stability",
     about: "leadership does not change more often than stated",
     demands: "Leadership must not change more often than the workload allows: nothing else gets \
@@ -30,9 +30,6 @@ fn check(run: &Run<'_>) -> Verdict {
         return Verdict::Unknown("no node reported its role".to_owned());
     }
     let time = healed.saturating_sub(ready);
-    if is_late(run.execution, time) {
-        return Verdict::Unknown(OVERLOADED.to_owned());
-    }
     let elected = elections(run.timeline, ready, healed);
     let limit = run.terms.leader_changes.unwrap_or(LIMIT);
     let allowed = u64::from(limit) * time.0 / Nanos::from_secs(60).0;

@@ -5,9 +5,9 @@ use chaos_plan::facts::notes::{SuiteResult, flaw};
 use chaos_plan::facts::probe::{Samples, Stage};
 use chaos_plan::facts::{RecordedRun, compat};
 use chaos_plan::faults::was_injected;
-use chaos_property::{Definition, Evidence, OVERLOADED, Verdict, is_late};
+use chaos_property::{Definition, Evidence, Verdict};
 
-pub(super) static PROPERTY: Definition = Definition {
+pub(crate) static PROPERTY: Definition = Definition {
     name: "suite",
     about: "the project's tests pass again once faults are over",
     demands: "Each test of `tests` that passes twice before the faults must pass again within the time to recover. \
@@ -17,7 +17,7 @@ pub(super) static PROPERTY: Definition = Definition {
     check: |run| compat::check(run, check),
 };
 
-pub(super) fn check(run: &RecordedRun<'_>) -> Verdict {
+pub(crate) fn check(run: &RecordedRun<'_>) -> Verdict {
     let Some((traced, samples)) = Samples::of(run.execution, Stage::Suite) else {
         return Verdict::Unknown("the suite did not run after the faults".to_owned());
     };
@@ -29,9 +29,6 @@ pub(super) fn check(run: &RecordedRun<'_>) -> Verdict {
         .and_then(|(_, it)| it.failure)
         .map(|it| it.output)
         .unwrap_or_default();
-    if is_late(run.execution, run.terms.recovery) {
-        return Verdict::Unknown(format!("{name} did not pass in time, but {OVERLOADED}"));
-    }
     let injected: Vec<_> = run.execution.faults.iter().filter(|it| was_injected(it)).collect();
     let when = match injected[..] {
         [] => "later, without any fault".to_owned(),

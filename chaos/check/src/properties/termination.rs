@@ -9,7 +9,7 @@ use chaos_plan::facts::{RecordedRun, compat};
 use chaos_plan::plan::{Plan, Property};
 use chaos_property::{Definition, Fact, RoleSpan, Verdict};
 
-pub(super) static PROPERTY: Definition = Definition {
+pub(crate) static PROPERTY: Definition = Definition {
     name: "termination",
     about: "every election ends in time once faults are over",
     demands: "Every election must end within the stated time after the last fault, with a leader. \

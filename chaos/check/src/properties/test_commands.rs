@@ -4,7 +4,7 @@ use chaos_plan::facts::notes::{CommandEnd, CommandResult, Note, flaw};
 use chaos_plan::facts::{RecordedRun, compat};
 use chaos_property::{Definition, Evidence, Operation, Verdict};
 
-pub(super) static PROPERTY: Definition = Definition {
+pub(crate) static PROPERTY: Definition = Definition {
     name: "tests",
     about: "every test command exits with 0",
     demands: "The command of `chaos test`, and each command of a test template, must exit with 0 unless chaos kills it.",

@@ -9,7 +9,7 @@ use chaos_node::{ACCOUNTS, BALANCES, TRANSFER};
 use chaos_property::{Definition, Operation, Run, Verdict};
 use std::collections::BTreeSet;
 
-pub(super) static PROPERTY: Definition = Definition {
+pub(crate) static PROPERTY: Definition = Definition {
     name: "transfers",
     about: "the last balances show each acknowledged transfer once",
     demands: "Once faults are over, the balances must be those of the first read, changed once by each acknowledged \

@@ -6,7 +6,7 @@ use chaos_plan::facts::{RecordedRun, compat};
 use chaos_plan::quantities::term;
 use chaos_property::{Definition, Fact, RoleSpan, Verdict};
 
-pub(super) static PROPERTY: Definition = Definition {
+pub(crate) static PROPERTY: Definition = Definition {
     name: "validity",
     about: "after elections the live node with the highest id leads",
     demands: "Once the time for elections is over and the network is whole, the live node with the \
@@ -16,7 +16,7 @@ pub(super) static PROPERTY: Definition = Definition {
     check: |run| compat::check(run, check),
 };
 
-pub(super) fn check(run: &RecordedRun<'_>) -> Verdict {
+pub(crate) fn check(run: &RecordedRun<'_>) -> Verdict {
     let view = match settled::view(run) {
         Ok(view) => view,
         Err(reason) => return Verdict::Unknown(reason),

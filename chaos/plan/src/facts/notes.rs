@@ -3,7 +3,7 @@
 //! They are part of the [facts](crate::facts) of a run.
 
 use crate::diagnostic::Diagnostic;
-use crate::facts::probe::{Probe, Sample, Stage};
+use crate::facts::probe::{Probe, Sample, Samples, Stage};
 use crate::facts::{Payload, Recorded, Stamp};
 use crate::property::Property;
 use crate::quantities::span;
@@ -65,10 +65,11 @@ pub struct SuiteFailure {
 
 impl SuiteResult {
     pub fn of(execution: &Recorded) -> Option<(&Stamp, SuiteResult)> {
-        Note::all(execution).find_map(|(stamp, note)| match note {
+        let results = Note::all(execution).filter_map(|(stamp, note)| match note {
             Note::Suite(result) => Some((stamp, result)),
             _ => None,
-        })
+        });
+        results.last()
     }
 }
 
@@ -78,6 +79,19 @@ pub struct Comparison {
     /// How many operations had to succeed.
     pub operations: u64,
     pub loss: Option<Loss>,
+}
+
+impl Comparison {
+    pub fn of(samples: &Samples) -> Comparison {
+        let is_required =
+            |sample: &&Sample| matches!(sample.probe, Probe::Succeeds(_)) && sample.works();
+        let loss = samples.lost().first().map(|lost| Loss {
+            probe: lost.probe.clone(),
+            node: lost.node,
+            reason: lost.reason().to_owned(),
+        });
+        Comparison { operations: samples.before.iter().filter(is_required).count() as u64, loss }
+    }
 }
 
 /// Something that no longer works.

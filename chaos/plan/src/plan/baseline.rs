@@ -17,6 +17,9 @@ pub struct Baseline {
     pub operations: Vec<String>,
     /// They write numbers above this one, which no client of the plan reaches.
     pub values_above: u64,
+    /// How often in a row each of them is tried. 0 counts as 1.
+    #[serde(skip_serializing_if = "super::is_unnamed")]
+    pub streak: u32,
     /// If there are operations, the most reads that are then tried at once.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub concurrency: Option<u8>,
@@ -46,6 +49,9 @@ pub struct Baseline {
     /// Whether a control has served with the victims of that drill dead.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub survives_death: bool,
+    /// Whether a control has shown that the nodes can boot, so that an exit during this boot is a crash.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub can_boot: bool,
     /// Whether the boot only reads, so that a fault can precede the first write.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub starts_empty: bool,
@@ -86,7 +92,7 @@ impl Silence {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Overtime {
-    /// What has not recovered so long after the last fault never does.
+    /// The least time after the last fault for which a run waits.
     pub limit: Nanos,
     /// Whether the user has stated `recovery`. Then only the drain waits on, to distinguish late work from lost work.
     pub has_deadline: bool,
@@ -111,6 +117,13 @@ impl Plan {
             is_long && self.target.server.as_ref().is_none_or(|server| server.setup.is_empty());
     }
 
+    /// Whether the workload declares that a node which does not lead responds with this HTTP status.
+    pub fn is_redirect(&self, status: Option<u16>) -> bool {
+        let rules = self.target.server.as_ref().and_then(|server| server.http());
+        status.is_some()
+            && rules.is_some_and(|rules| rules.redirect.iter().any(|rule| rule.status == status))
+    }
+
     /// How many of the last reads must succeed within the time to recover.
     pub fn timed_reads(&self) -> usize {
         let keys = self.final_reads.len().min(self.baseline.timed_keys.unwrap_or(usize::MAX));
@@ -129,7 +142,7 @@ impl Plan {
     }
 
     /// How long a failover may take if the workload states neither `failover` nor `recovery`.
-    pub fn failover_overtime(&self) -> Option<Nanos> {
+    pub fn failover_limit(&self) -> Option<Nanos> {
         let overtime = self.baseline.overtime?;
         (self.failover.is_none() && !overtime.has_deadline).then_some(overtime.limit)
     }

@@ -210,6 +210,8 @@ pub enum Condition {
     Writes(u32),
     /// Each of them runs, and listens on a TCP port.
     Listening,
+    /// Each of them responds, if only with an error, unless it never has.
+    Responding,
     /// The operations of the last [`Act::Load`] are over.
     Idle,
 }

@@ -4,15 +4,14 @@
 //! the history if reads follow that could see its writes. So the one after the faults is left out unless a drill or a
 //! drain follows, and the final reads stay the last operations. [Bursts](super::bursts) follow each survey.
 
-use super::bursts::{Bursts, Next};
+use super::bursts::Bursts;
 use super::survey::Survey;
-use super::wait::Excused;
 use super::{Alarm, Command, Driver, Pace, Phase};
 use chaos_client::Completion;
 use chaos_node::behaviour::Api;
 use chaos_node::{Nanos, NodeId, Observation, Op, Value};
-use chaos_plan::facts::notes::{BASELINE, Comparison, Loss, Note};
-use chaos_plan::facts::probe::{Probe, Sample};
+use chaos_plan::facts::notes::BASELINE;
+use chaos_plan::facts::probe::Stage;
 use chaos_plan::plan::PlannedOperation;
 
 impl Driver<'_> {
@@ -29,7 +28,7 @@ impl Driver<'_> {
     }
 
     /// Reads the key with this index, or else begins the survey.
-    fn read_initial_state(&mut self, key: usize) {
+    pub(super) fn read_initial_state(&mut self, key: usize) {
         if let Some(name) = self.plan.baseline.keys.get(key) {
             self.phase = Phase::InitialState { key, deadline: self.now + self.plan.recovery };
             return self.assign(self.now, self.plan.read_of(name));
@@ -42,15 +41,17 @@ impl Driver<'_> {
     /// Repeats the survey. A node that the last fault restarted gets the time of a boot on top.
     pub(super) fn compare(&mut self) {
         let boot = self.ready().saturating_sub(self.plan.baseline.observe);
-        let deadline = self.now + self.plan.settle + self.plan.time_to_recover() + boot;
-        (self.phase, self.excused) = (Phase::Comparison { deadline }, Excused::since(self.now));
-        self.survey.iter_mut().for_each(|survey| survey.repeat(self.now, deadline));
+        self.phase = Phase::Comparison;
+        self.wait.begin(Stage::Operations, self.usual_end() + boot, self.now);
+        if let Some(survey) = &mut self.survey {
+            survey.repeat(self.now);
+        }
         self.continue_baseline(true);
     }
 
     /// Whether the present operation is a trial of a survey.
     pub(super) fn is_surveying(&self) -> bool {
-        matches!(self.phase, Phase::Baseline | Phase::Comparison { .. })
+        matches!(self.phase, Phase::Baseline | Phase::Comparison)
     }
 
     /// Whether a client does such a trial itself, and not one of its follow-ups.
@@ -68,16 +69,16 @@ impl Driver<'_> {
         match self.phase {
             // With a probe, the initial state is recorded as writes instead.
             Phase::InitialState { .. } => Api::of(&self.profile).probe.is_none(),
-            Phase::Comparison { .. } => self.nemesis.has_drill() || self.drains(),
+            Phase::Comparison => self.nemesis.has_drill() || self.drains(),
+            Phase::Recovery { .. } => self.phases.ready.is_some(),
             _ => true,
         }
     }
 
     /// Takes the result of the reader's operation, without its follow-ups.
     pub(super) fn surveyed(&mut self, op: &Op, done: &Completion) {
-        let response = std::mem::take(&mut self.response);
         if let Some(survey) = &mut self.survey {
-            return survey.record(op, done, response);
+            return survey.record(op, done, self.status);
         }
         if let (Phase::InitialState { deadline, .. }, Some(error)) = (self.phase, &done.error)
             && self.now > deadline
@@ -110,28 +111,26 @@ impl Driver<'_> {
             }
             return;
         }
-        if let Phase::Comparison { deadline } = self.phase {
-            let last = self.wait(deadline).last() + self.grace();
-            if let Some(survey) = &mut self.survey {
-                survey.wait_until(last);
+        let Some(survey) = &mut self.survey else { return self.end_baseline() };
+        if let Some(trial) = survey.next() {
+            return self.assign(self.now, trial);
+        }
+        let readable = survey.readable_nodes();
+        if self.phase == Phase::Baseline {
+            if let Some(time) = survey.next_baseline_pass(self.now) {
+                return self.begin_pass(time);
             }
-        }
-        match self.survey.as_mut().and_then(|survey| survey.next(self.now)) {
-            Some((at, trial)) => self.assign(at, trial),
-            None => self.begin_bursts(),
-        }
-    }
-
-    fn begin_bursts(&mut self) {
-        if let Some(survey) = &mut self.survey {
-            let nodes = survey.readable_nodes();
-            self.bursts = match self.phase {
-                Phase::Baseline => Bursts::new(self.plan, &self.profile, self.sessions, nodes),
-                _ if survey.is_restored() => {
-                    self.bursts.take().and_then(|bursts| bursts.repeat(self.now, &nodes))
-                }
-                _ => None,
+            self.bursts = Bursts::new(self.plan, &self.profile, self.sessions, readable);
+        } else if !survey.is_restored() {
+            let (began, samples) = (survey.pass_began, survey.samples(self.now));
+            return match self.retry(Pace::Request, began, Some(samples)) {
+                Some(time) => self.begin_pass(time),
+                None => self.end_comparison(),
             };
+        } else if let Some(bursts) = &mut self.bursts {
+            bursts.repeat(self.now, &readable);
+            // The survey may have used up the time.
+            self.wait.usual = self.wait.usual.max(self.now + self.plan.time_to_recover());
         }
         if self.bursts.is_some() {
             // A server may serve one connection at a time.
@@ -140,22 +139,35 @@ impl Driver<'_> {
         self.continue_bursts();
     }
 
+    fn begin_pass(&mut self, at: Nanos) {
+        if let Some(trial) = self.survey.as_mut().and_then(|survey| survey.begin_pass(at)) {
+            self.assign(at, trial);
+        }
+    }
+
     /// Sends the next burst once the last one is over, or ends the phase.
     pub(super) fn continue_bursts(&mut self) {
-        let next = match self.phase {
-            _ if self.bursts.as_ref().is_some_and(Bursts::is_under_way) => return,
-            Phase::Comparison { deadline } => {
-                let last = self.wait(deadline).last() + self.grace();
-                self.bursts.as_mut().and_then(|bursts| bursts.compare(self.now, last))
-            }
-            _ => self.bursts.as_mut().and_then(|bursts| bursts.measure(self.now)),
-        };
-        match (next, self.phase) {
-            (Some(Next::Send(requests)), _) => self.commands.extend(requests),
-            (Some(Next::Wait(until)), _) => self.wake(until, Alarm::Burst),
-            (None, Phase::Comparison { deadline }) => self.end_comparison(deadline),
-            (None, _) => self.end_baseline(),
+        if let Some(requests) = self.bursts.as_mut().and_then(|bursts| bursts.next(self.now)) {
+            return self.commands.extend(requests);
         }
+        let Some(survey) = self.survey.as_ref().filter(|_| self.phase == Phase::Comparison) else {
+            return self.end_baseline();
+        };
+        let mut samples = survey.samples(self.now);
+        if let Some(bursts) = &self.bursts {
+            bursts.add_to(&mut samples);
+        }
+        if samples.lost().is_empty() {
+            self.pass_stage();
+            self.record_samples(samples);
+            self.survey = None;
+        } else if let Some(time) = self.retry(Pace::Round, samples.settled, Some(samples)) {
+            if let Some(bursts) = &mut self.bursts {
+                bursts.begin_pass(time);
+            }
+            return self.wake(time, Alarm::Burst);
+        }
+        self.end_comparison();
     }
 
     fn assign(&mut self, at: Nanos, operation: PlannedOperation) {
@@ -175,31 +187,14 @@ impl Driver<'_> {
         self.phase = Phase::Booted;
     }
 
-    fn end_comparison(&mut self, deadline: Nanos) {
-        let Some(mut samples) = self.survey.take().map(|survey| survey.samples(self.now)) else {
-            return;
-        };
-        if let Some(bursts) = self.bursts.take() {
-            bursts.add_to(&mut samples);
+    /// A survey that is still there has failed. The verdict is then certain, so later stages get no overtime.
+    fn end_comparison(&mut self) {
+        if self.survey.take().is_some() {
+            self.end_overtime();
         }
-        let is_required = |it: &&Sample| matches!(it.probe, Probe::Succeeds(_)) && it.works();
-        let operations = samples.before.iter().filter(is_required).count() as u64;
-        let loss = samples.lost().first().map(|it| Loss {
-            probe: it.probe.clone(),
-            node: it.node,
-            reason: it.reason().to_owned(),
-        });
-        match loss {
-            Some(_) => self.end_overtime(),
-            None => self.note_grace(deadline),
-        }
-        let node = loss.as_ref().map_or(NodeId(1), |loss| loss.node);
-        let summary = Note::Comparison(Comparison { operations, loss });
-        self.commands.extend(
-            [summary.into(), samples.into()].map(|fact| Command::Record(node, Box::new(fact))),
-        );
+        self.bursts = None;
         self.set_reads(Vec::new());
-        self.recovered(deadline, 0);
+        self.recovered(0);
         self.end_wait_for_clients();
     }
 }

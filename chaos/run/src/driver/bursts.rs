@@ -6,8 +6,8 @@
 //!
 //! Reads do not conflict, and need not be in the history. Their clients follow all others, so they change no number.
 
+use super::Command;
 use super::survey::declared_refusal;
-use super::{Command, Pace};
 use chaos_client::{Attempt, Session, Sessions, Todo};
 use chaos_node::behaviour::{self, Api};
 use chaos_node::{Nanos, NodeId, Profile, Reply, Value};
@@ -21,15 +21,8 @@ const FIRST_SESSION: u64 = 1_000_000_000;
 const SLOW: Nanos = Nanos::from_millis(150);
 /// The passes that must work in a row at the final width. A server that has failed one may do so by chance, and needs twice as many.
 const CONFIRMATIONS: u32 = 2;
-/// The least number of passes before a loss, even if the survey has used up the time.
-const MIN_PASSES: u32 = 5;
 /// Conflict, Locked and Too Many Requests.
 const DELIBERATE_STATUSES: [u16; 3] = [409, 423, 429];
-
-pub(super) enum Next {
-    Send(Vec<Command>),
-    Wait(Nanos),
-}
 
 pub(super) struct Bursts<'a> {
     plan: &'a Plan,
@@ -44,22 +37,21 @@ pub(super) struct Bursts<'a> {
     is_limited: bool,
     /// The nodes that the present pass has yet to try.
     queue: VecDeque<NodeId>,
-    /// The number of passes that were begun with this width, or after the faults.
+    /// The number of passes that were begun with this width.
     passes: u32,
     pass_began: Nanos,
     /// The longest time of a burst that has worked.
     slowest: Option<Nanos>,
     burst: Option<Burst>,
-    /// When the passes after the faults began, and the last result of each node.
-    repeated: Option<Nanos>,
-    after: BTreeMap<NodeId, Sample>,
+    /// After the faults, the last result of each node.
+    after: Option<BTreeMap<NodeId, Sample>>,
 }
 
 struct Burst {
     node: NodeId,
     began: Nanos,
-    /// The clients that are not done, with the HTTP status of their attempt.
-    pending: BTreeMap<usize, Option<u16>>,
+    /// The clients that are not done.
+    pending: BTreeSet<usize>,
     /// The clients whose response matched `refused`, which for a read looks like a redirect to no node.
     declined: BTreeSet<usize>,
     errors: Vec<String>,
@@ -93,13 +85,21 @@ impl<'a> Bursts<'a> {
             pass_began: Nanos::ZERO,
             slowest: None,
             burst: None,
-            repeated: None,
-            after: BTreeMap::new(),
+            after: None,
         })
     }
 
-    /// The next step before the faults. None once the width is known.
-    pub(super) fn measure(&mut self, now: Nanos) -> Option<Next> {
+    /// The requests of the next burst, or none while one is under way. None if no burst follows.
+    pub(super) fn next(&mut self, now: Nanos) -> Option<Vec<Command>> {
+        match &self.burst {
+            Some(burst) if !burst.pending.is_empty() => Some(Vec::new()),
+            _ if self.after.is_some() => self.compare(now),
+            _ => self.measure(now),
+        }
+    }
+
+    /// Before the faults, the bursts continue until their width is known.
+    fn measure(&mut self, now: Nanos) -> Option<Vec<Command>> {
         match self.burst.take() {
             Some(burst) if burst.errors.is_empty() => {
                 self.slowest = self.slowest.max(Some(now - burst.began));
@@ -125,54 +125,42 @@ impl<'a> Bursts<'a> {
         self.send(now, self.slowest.map_or(self.timeout * 2, |time| time * 4 + SLOW))
     }
 
-    /// Begins the passes after the faults, at the nodes that serve now. None if no burst has worked before them.
-    pub(super) fn repeat(self, now: Nanos, readable: &BTreeSet<NodeId>) -> Option<Bursts<'a>> {
-        let queue = readable.iter().copied().collect();
-        (self.width > 1).then_some(Bursts {
-            queue,
-            passes: 1,
-            pass_began: now,
-            repeated: Some(now),
-            ..self
-        })
+    /// Begins the first pass after the faults, at the nodes that serve now.
+    pub(super) fn repeat(&mut self, now: Nanos, readable: &BTreeSet<NodeId>) {
+        (self.after, self.pass_began) = (Some(BTreeMap::new()), now);
+        self.queue = readable.iter().copied().collect();
     }
 
-    /// The next step after the faults. None once enough nodes work, or after a pass that began at the deadline.
-    pub(super) fn compare(&mut self, now: Nanos, deadline: Nanos) -> Option<Next> {
-        let ended = self.burst.take();
-        if let Some(Burst { node, errors, .. }) = &ended {
+    /// Begins a further pass, at the nodes where no burst has worked yet.
+    pub(super) fn begin_pass(&mut self, at: Nanos) {
+        let works = |node: &NodeId| {
+            self.after.as_ref().and_then(|all| all.get(node)).is_some_and(Sample::works)
+        };
+        self.queue = (1..=self.plan.serving()).map(NodeId).filter(|node| !works(node)).collect();
+        self.pass_began = at;
+    }
+
+    /// After the faults, the bursts continue until enough nodes work or the pass is over.
+    fn compare(&mut self, now: Nanos) -> Option<Vec<Command>> {
+        let after = self.after.as_mut().filter(|_| self.width > 1)?;
+        if let Some(Burst { node, errors, .. }) = self.burst.take() {
             let result = errors
                 .first()
                 .map_or(Ok(()), |error| Err(format!("{} failed: {error}", errors.len())));
-            self.after.insert(*node, Sample::new(Probe::Concurrent(self.width), *node, result));
+            after.insert(node, Sample::new(Probe::Concurrent(self.width), node, result));
         }
-        if self.after.values().filter(|sample| sample.works()).count() >= self.nodes.len() {
+        if after.values().filter(|sample| sample.works()).count() >= self.nodes.len() {
             return None;
-        }
-        if self.queue.is_empty() {
-            let (waited, left) = (now - self.repeated?, deadline.saturating_sub(now));
-            // The last third of the time has no requests, so that a rate limiter can refill.
-            let rests = left > Nanos::ZERO && left < waited / 2;
-            if self.pass_began >= deadline && self.passes >= MIN_PASSES {
-                return None;
-            } else if rests {
-                return Some(Next::Wait(now + Pace::Request.pause(waited).min(left)));
-            } else if ended.is_some() {
-                return Some(Next::Wait(now + Pace::Request.pause(waited)));
-            }
-            let all = (1..=self.plan.serving()).map(NodeId);
-            self.queue.extend(all.filter(|node| !self.after.get(node).is_some_and(Sample::works)));
-            (self.passes, self.pass_began) = (self.passes + 1, now);
         }
         // A node may serve one request after the other.
         self.send(now, self.timeout * u64::from(self.width))
     }
 
-    fn send(&mut self, now: Nanos, timeout: Nanos) -> Option<Next> {
+    fn send(&mut self, now: Nanos, timeout: Nanos) -> Option<Vec<Command>> {
         let node = self.queue.pop_front()?;
         self.read.first = Some(node);
         let clients = self.first_client..self.first_client + usize::from(self.width);
-        let pending = clients.clone().map(|client| (client, None)).collect();
+        let pending = clients.clone().collect();
         self.burst = Some(Burst {
             node,
             began: now,
@@ -184,26 +172,22 @@ impl<'a> Bursts<'a> {
             let session = &mut self.sessions[client - self.first_client];
             session.set_timeouts(Timeouts { attempt: timeout, operation: timeout });
             let todo = session.begin_direct(now, &self.read);
-            self.follow(now, client, todo)
+            self.follow(now, client, todo, None)
         };
-        Some(Next::Send(clients.map(begin).collect()))
-    }
-
-    pub(super) fn is_under_way(&self) -> bool {
-        self.burst.as_ref().is_some_and(|burst| !burst.pending.is_empty())
+        Some(clients.map(begin).collect())
     }
 
     pub(super) fn has(&self, client: usize) -> bool {
-        self.burst.as_ref().is_some_and(|burst| burst.pending.contains_key(&client))
+        self.burst.as_ref().is_some_and(|burst| burst.pending.contains(&client))
     }
 
-    pub(super) fn set_status(&mut self, client: usize, status: u16) {
-        if let Some(burst) = &mut self.burst {
-            burst.pending.insert(client, Some(status));
-        }
-    }
-
-    pub(super) fn attempted(&mut self, now: Nanos, client: usize, attempt: Attempt) -> Command {
+    pub(super) fn attempted(
+        &mut self,
+        now: Nanos,
+        client: usize,
+        attempt: Attempt,
+        status: Option<u16>,
+    ) -> Command {
         if let (Some(burst), Attempt::Answered(Reply::Redirect(None)) | Attempt::Declined(_)) =
             (&mut self.burst, &attempt)
             && self.nodes.contains(&burst.node)
@@ -211,10 +195,10 @@ impl<'a> Bursts<'a> {
             burst.declined.insert(client);
         }
         let todo = self.sessions[client - self.first_client].attempted(now, attempt);
-        self.follow(now, client, todo)
+        self.follow(now, client, todo, status)
     }
 
-    fn follow(&mut self, now: Nanos, client: usize, todo: Todo) -> Command {
+    fn follow(&mut self, now: Nanos, client: usize, todo: Todo, status: Option<u16>) -> Command {
         let done = match todo {
             Todo::Send { node, request, until } => {
                 return Command::Send { client, node, request, until };
@@ -223,22 +207,23 @@ impl<'a> Bursts<'a> {
             Todo::Done(done) => done,
         };
         let burst = self.burst.as_mut().expect("a burst outlasts its reads");
-        let status = burst.pending.remove(&client).flatten();
+        burst.pending.remove(&client);
         // Such a refusal limits the width before the faults, and is no loss after them.
         let is_deliberate = status.is_some_and(|status| DELIBERATE_STATUSES.contains(&status))
             || (status.is_none() && burst.declined.contains(&client))
             || declared_refusal(self.plan, &done, status).is_some();
-        if !(is_deliberate && self.repeated.is_some()) {
+        if !(is_deliberate && self.after.is_some()) {
             burst.errors.extend(done.setback.or(done.error));
         }
         Command::Disconnect { client }
     }
 
     /// Adds the result to that of the survey.
-    pub(super) fn add_to(self, samples: &mut Samples) {
+    pub(super) fn add_to(&self, samples: &mut Samples) {
+        let Some(after) = self.after.as_ref().filter(|_| self.width > 1) else { return };
         let worked = |node: &NodeId| Sample::new(Probe::Concurrent(self.width), *node, Ok(()));
         samples.before.extend(self.nodes.iter().map(worked));
-        samples.after.extend(self.after.into_values());
+        samples.after.extend(after.values().cloned());
         samples.settled = self.pass_began;
     }
 }

@@ -2,12 +2,14 @@
 
 use super::{Alarm, Command, Driver, Phase};
 use crate::nemesis::Response;
+use chaos_check::check::PropertyExt;
 use chaos_checker::EventType;
 use chaos_client::{Completion, Session, Todo};
 use chaos_node::behaviour::{Outcome, Route, Step, Turn, Workflow, is_idempotent};
 use chaos_node::{Nanos, NodeId, Op, Value, is_compare_and_set};
+use chaos_plan::facts::probe::Stage;
 use chaos_plan::plan::template::TestCommand;
-use chaos_plan::plan::{OPEN_ENDED, PlannedOperation, Property, Timeouts};
+use chaos_plan::plan::{OPEN_ENDED, PlannedOperation, Timeouts};
 use std::borrow::Cow;
 
 /// The reader's timeouts grow to this in overtime.
@@ -31,6 +33,8 @@ pub(super) struct Client<'a> {
     shunned: Option<(NodeId, Nanos)>,
     /// The node that the history names for its present operation, instead of the one that was asked.
     pub(super) served_by: Option<NodeId>,
+    /// The node that has its present request.
+    pub(super) asked: Option<NodeId>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -56,6 +60,7 @@ impl<'a> Client<'a> {
             has_failed: false,
             shunned: None,
             served_by: None,
+            asked: None,
         }
     }
 
@@ -128,7 +133,9 @@ impl<'a> Driver<'a> {
         index: usize,
         ask: impl FnOnce(&mut dyn Workflow, &mut Turn<'_>) -> Step,
     ) {
-        let (recovery, backoff) = (self.drain_timeout(), self.backoff());
+        let is_overdue = self.phase == Phase::Drain && self.wait.usual != Nanos::MAX;
+        let recovery = if is_overdue { self.wait.length() } else { self.plan.recovery };
+        let backoff = self.backoff();
         let Some(workflow) = &mut self.workflow else { return self.finished(index) };
         let mut turn = Turn {
             client: index,
@@ -172,12 +179,12 @@ impl<'a> Driver<'a> {
     /// of the rest, which leaves time to ask other nodes. In overtime it waits for a third of the time so far.
     fn reader_timeouts(&self) -> Timeouts {
         let usual = self.sessions.timeouts;
-        let (Phase::Recovery { deadline, .. }
-        | Phase::Comparison { deadline }
-        | Phase::Convergence { deadline, .. }
-        | Phase::InitialState { deadline, .. }) = self.phase
-        else {
-            return usual;
+        let deadline = match self.phase {
+            Phase::InitialState { deadline, .. } => deadline,
+            Phase::Recovery { .. } | Phase::Convergence { .. } | Phase::Comparison => {
+                self.wait.usual
+            }
+            _ => return usual,
         };
         let left = deadline.saturating_sub(self.now);
         if left > self.plan.time_to_recover() * 2 / 3 {
@@ -253,12 +260,16 @@ impl<'a> Driver<'a> {
     }
 
     pub(super) fn follow(&mut self, client: usize, todo: Todo, is_response: bool) {
-        self.commands.push_back(match todo {
-            Todo::Send { node, request, until } => Command::Send { client, node, request, until },
+        let command = match todo {
+            Todo::Send { node, request, until } => {
+                self.clients[client].asked = Some(node);
+                Command::Send { client, node, request, until }
+            }
             // A client may learn of a broken connection just after its deadline.
             Todo::Wait { until } => Command::Sleep { client, until: until.max(self.now) },
             Todo::Done(done) => return self.completed(client, &done, is_response),
-        });
+        };
+        self.commands.push_back(command);
     }
 
     fn completed(&mut self, index: usize, done: &Completion, is_response: bool) {
@@ -334,15 +345,38 @@ impl<'a> Driver<'a> {
         match self.phase {
             Phase::Quiescing if self.clients.iter().all(Client::is_done) => self.compare(),
             Phase::Stragglers { .. } if self.clients.iter().all(Client::is_done) => {
-                self.drain(false);
+                self.wait.begin(Stage::Drain, Nanos::MAX, self.now);
+                self.drain();
             }
             _ => {}
         }
     }
 
-    fn drain(&mut self, is_overdue: bool) {
-        self.phase = Phase::Drain { is_overdue };
+    fn drain(&mut self) {
+        self.phase = Phase::Drain;
         self.consult(self.reader(), |workflow, turn| workflow.drain(turn));
+    }
+
+    /// A drain ends by itself, when nothing is owed or nothing has progressed for its time. The second one has the
+    /// overtime for that, and the third follows a jump of the date.
+    fn end_drain(&mut self) {
+        let is_awaited = self.plan.checks.iter().any(|check| check.stage() == Some(Stage::Drain))
+            || (self.plan.reads_in_transactions() && !self.plan.has_deadline());
+        if !self.workflow.as_ref().is_some_and(|workflow| workflow.has_pending_work()) {
+            self.pass_stage();
+        } else if is_awaited && self.wait.overtime > Nanos::ZERO && self.wait.usual == Nanos::MAX {
+            self.wait.usual = self.now;
+            self.watch_overtime(self.now + Nanos(1));
+            return self.drain();
+        } else {
+            if let Some(refusals) = self.refusals() {
+                self.record_samples(refusals);
+            }
+            if is_awaited && self.advance_date() {
+                return self.drain();
+            }
+        }
+        (self.phase, self.wait.usual) = (Phase::Over, Nanos::MAX);
     }
 
     /// Schedules a client's next operation, and ends the phase that waited for its last.
@@ -363,7 +397,10 @@ impl<'a> Driver<'a> {
             false if is_open => client.next + 1,
             false => client.operations.len(),
         };
-        if index == reader && !succeeded && !self.nemesis.silenced().is_empty() {
+        if index == reader
+            && !succeeded
+            && (self.phases.ready.is_none() || !self.nemesis.silenced().is_empty())
+        {
             client.renumber();
         }
         if index != reader && client.is_done() {
@@ -378,41 +415,19 @@ impl<'a> Driver<'a> {
         if index == reader && succeeded {
             self.renew_deadline();
         }
-        match (self.phase, self.backoff()) {
-            (Phase::Recovery { .. } | Phase::Convergence { .. }, pause)
-                if pause > Nanos::ZERO
-                    && index == reader
-                    && !succeeded
-                    && !self.clients[reader].is_done() =>
-            {
-                self.wake(self.now + pause, Alarm::Client(reader));
-            }
-            _ => self.schedule(index),
+        let (is_reading, is_done) = (
+            matches!(self.phase, Phase::Recovery { .. } | Phase::Convergence { .. }),
+            self.clients[reader].is_done(),
+        );
+        if is_reading && index == reader && !succeeded && !is_done {
+            self.repeat_read();
+        } else {
+            self.schedule(index);
         }
         match self.phase {
-            Phase::Recovery { deadline, deaths } if self.clients[reader].is_done() => {
-                self.note_grace(deadline);
-                match deaths == 0 && self.plan.baseline.awaits_convergence {
-                    true => self.converge(deadline, self.disturbed + self.plan.settle),
-                    false => self.recovered(deadline, deaths),
-                }
-            }
-            Phase::Convergence { deadline, round } if self.clients[reader].is_done() => {
-                self.converge(deadline, round);
-            }
-            Phase::Drain { is_overdue: false }
-                if self.overtime > Nanos::ZERO
-                    && (self
-                        .plan
-                        .checks
-                        .iter()
-                        .any(|check| Property::OF_DRAIN.contains(check))
-                        || self.plan.reads_in_transactions() && !self.plan.has_deadline())
-                    && self.workflow.as_ref().is_some_and(|it| it.has_pending_work()) =>
-            {
-                self.drain(true);
-            }
-            Phase::Drain { .. } => self.phase = Phase::Over,
+            Phase::Recovery { deaths } if is_done => self.end_reads(deaths),
+            Phase::Convergence { round } if is_done => self.converge(round),
+            Phase::Drain => self.end_drain(),
             _ => {}
         }
     }

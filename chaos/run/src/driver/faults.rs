@@ -1,6 +1,5 @@
 //! The faults of a run, from the first to the healing, the recovery and the drill.
 
-use super::wait::Excused;
 use super::{Alarm, Command, Driver, Phase};
 use chaos_node::{Nanos, NodeId, Observation, Role};
 use chaos_plan::faults::{Order, View};
@@ -67,22 +66,16 @@ impl Driver<'_> {
     pub(super) fn end_healing(&mut self) {
         if self.phase == Phase::Healing && !self.nemesis.is_waiting() {
             self.phases.healed = Some(self.now);
+            if self.wait.overtime > Nanos::ZERO {
+                self.wait.outlast(&self.nemesis.records());
+            }
             self.recover(0, self.now + self.plan.settle);
         }
     }
 
-    fn recover(&mut self, deaths: usize, reads: Nanos) {
-        (self.disturbed, self.excused) = (self.now, Excused::since(self.now));
-        self.phase = Phase::Recovery {
-            deadline: self.now + self.plan.settle + self.plan.time_to_recover(),
-            deaths,
-        };
-        self.wake(reads, Alarm::Client(self.reader()));
-    }
-
     /// The reader is done, so the cluster serves. The baseline is compared, or the next node of the drill dies.
-    pub(super) fn recovered(&mut self, deadline: Nanos, deaths: usize) {
-        self.phases.recovered.get_or_insert(self.served.unwrap_or(self.now));
+    pub(super) fn recovered(&mut self, deaths: usize) {
+        let deadline = std::mem::replace(&mut self.wait.usual, Nanos::MAX);
         if self.survey.is_some() {
             self.phase = Phase::Quiescing;
             return;
@@ -92,7 +85,7 @@ impl Driver<'_> {
             self.phases.drilled = (deaths > 0).then_some(self.now);
             let orders = self.nemesis.end_drill(self.plan_time());
             if !orders.is_empty() {
-                self.disturbed = self.now;
+                self.wait.since = self.now;
                 self.inject(orders);
             }
             let deadline = match &self.plan.template {

@@ -10,15 +10,17 @@ use chaos_plan::plan::{AllowedLoss, Plan};
 /// More values than the surveys write.
 const SURVEY_VALUES: u64 = 100_000;
 
-/// The gaps between this many arrivals show a queue that keeps losing messages, as with one broken consumer among several.
+/// This many messages must arrive. The gaps between them show one broken consumer among several.
 const ARRIVALS: usize = 5;
 
 struct Lossy {
     inner: Box<dyn Workflow>,
     write: &'static Operation,
+    queues: Vec<Value>,
     values: Values,
     rng: Rng,
-    is_draining: bool,
+    /// How many drains have begun. All but the first are in overtime.
+    drains: u32,
     /// The messages since the faults.
     sent: Vec<Op>,
     /// The message that is under way.
@@ -39,9 +41,10 @@ pub(super) fn wrap(inner: Box<dyn Workflow>, plan: &Plan, profile: &Profile) -> 
     Box::new(Lossy {
         inner,
         write,
+        queues: plan.final_reads.clone(),
         values: Values::new(plan.nodes, 1).above(plan.baseline.values_above + SURVEY_VALUES),
         rng: Rng::stream(plan.seed, "new messages"),
-        is_draining: false,
+        drains: 0,
         sent: Vec::new(),
         sending: None,
         due: Vec::new(),
@@ -50,7 +53,8 @@ pub(super) fn wrap(inner: Box<dyn Workflow>, plan: &Plan, profile: &Profile) -> 
 }
 
 impl Lossy {
-    fn queues_to_try(&self, keys: &[Value]) -> Vec<Value> {
+    fn queues_to_try(&self) -> Vec<Value> {
+        let keys = &self.queues;
         let arrived = self.sent.iter().filter(|message| self.inner.is_finished(&message.value));
         let arrived = Vec::from_iter(arrived.map(|message| &message.key));
         let mut queues = Vec::from_iter(keys.iter().filter(|key| !arrived.contains(key)).cloned());
@@ -86,8 +90,11 @@ impl Workflow for Lossy {
             return self.send_or_pause();
         }
         match self.inner.resume(turn, outcome) {
-            Step::Wait(pause) if self.is_draining && pause > Nanos::ZERO => {
-                (self.due, self.pause) = (self.queues_to_try(turn.keys), pause);
+            Step::Wait(pause) if self.drains > 0 && pause > Nanos::ZERO => {
+                (self.due, self.pause) = (self.queues_to_try(), pause);
+                if self.due.is_empty() && self.drains > 1 {
+                    return Step::Done;
+                }
                 self.send_or_pause()
             }
             step => step,
@@ -99,11 +106,11 @@ impl Workflow for Lossy {
     }
 
     fn drain(&mut self, turn: &mut Turn<'_>) -> Step {
-        self.is_draining = true;
+        self.drains += 1;
         self.inner.drain(turn)
     }
 
     fn has_pending_work(&self) -> bool {
-        self.inner.has_pending_work()
+        self.inner.has_pending_work() && !self.queues_to_try().is_empty()
     }
 }

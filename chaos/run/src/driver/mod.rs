@@ -11,9 +11,11 @@
 mod baseline;
 mod bursts;
 mod clients;
-mod convergence;
-mod deadline;
+mod ending;
+#[cfg(test)]
+mod ending_tests;
 mod faults;
+mod final_reads;
 mod gate;
 mod lossy;
 #[cfg(test)]
@@ -35,21 +37,22 @@ use chaos_node::behaviour::{Api, LockTerms, Workflow};
 use chaos_node::commits::CatchUp;
 use chaos_node::{Nanos, NodeId, Observation, Profile, Reply, Request};
 use chaos_plan::facts::Payload;
-use chaos_plan::faults::{Limits, Order};
+use chaos_plan::faults::{Limits, Order, Trouble};
 pub use chaos_plan::plan::Keep;
-use chaos_plan::plan::template::{CommandKind, Template};
 use chaos_plan::plan::{OPEN_ENDED, Part, Plan, PlannedFault, PlannedOperation, Property};
 use chaos_property::{Execution, Phases, WAITS_PER_OPERATION};
 use clients::Client;
-use convergence::FinalReadsCheck;
+use ending::Ending;
+pub use ending::{Outlook, Reading, Task};
+use final_reads::LastResponses;
 use gate::Gate;
 pub use status::RunStatus;
 use std::borrow::Cow;
 use std::collections::VecDeque;
-use survey::{Response, Survey};
+use survey::Survey;
 use understanding::Understanding;
-use wait::Excused;
-pub use wait::{Overdue, Pace, Stall, Wait};
+use wait::Wait;
+pub use wait::{Overdue, Pace, Stall};
 
 /// The most events for which room is reserved at the start.
 const MOST_ROOM: usize = 1 << 16;
@@ -64,7 +67,7 @@ pub enum Event<'a> {
     /// The one result of a [`Command::Send`] or [`Command::Sleep`].
     Attempt { client: usize, attempt: Attempt },
     /// The HTTP status of the attempt that follows.
-    Status { client: usize, status: u16 },
+    Status(u16),
     /// The attempt that follows has succeeded at another node than the one that was asked.
     ServedBy { client: usize, node: NodeId },
     /// A node reported something. `is_current` is false if it was killed since. `time` is when it happened, if that is
@@ -84,6 +87,10 @@ pub enum Event<'a> {
     Listening(NodeId),
     /// In real time, the waits since the last such event. This causes no command.
     Stalled(Stall),
+    /// The result of a [`Command::FindViolation`], if there is one.
+    Violated(Property),
+    /// The result of a [`Command::Perform`].
+    Performed(Option<Reading>),
 }
 
 /// What the driver waits for.
@@ -96,6 +103,8 @@ pub enum Alarm {
     Heal,
     /// The next concurrent reads.
     Burst,
+    /// The next attempt of the present [`Task`].
+    Task,
 }
 
 /// What the backend must do.
@@ -123,6 +132,12 @@ pub enum Command {
     Inject(Order),
     /// Check whether this node listens on a TCP port.
     FindListener(NodeId),
+    /// Check whether the run so far has a violation that no wait can repair.
+    FindViolation,
+    /// Advance the date of all nodes by this time.
+    AdvanceDate(Nanos),
+    /// It comes only after [`Driver::begin_ending`].
+    Perform(Task),
     /// End the run, which cannot be checked for this reason.
     GiveUp(String),
     /// Add this to the trace.
@@ -140,21 +155,6 @@ pub enum Command {
     },
 }
 
-/// A last phase, which the backend carries out by itself.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Task {
-    /// Kill the test commands that still run.
-    Interrupt,
-    /// Wait until the nodes are as healthy as before the faults, at most until this time.
-    AwaitHealth(Wait),
-    /// Wait until the election is over, at most until this time.
-    AwaitElection(Wait),
-    /// Run the test command of this kind, if the plan has one.
-    Run(CommandKind),
-    /// Run the suite, if the target has one, until it passes or this time is over.
-    Suite(Wait),
-}
-
 /// What the driver must know of a booted cluster.
 pub struct Booted<'a> {
     pub sessions: Sessions,
@@ -167,8 +167,6 @@ pub struct Booted<'a> {
     pub deduplicates: bool,
     /// Whether a read may take longer as the data grows. Then the reader's timeouts grow, too.
     pub has_slow_reads: bool,
-    /// The driver repeats the final reads while this blames one of them.
-    pub check_final_reads: FinalReadsCheck,
 }
 
 /// The state of a run.
@@ -183,13 +181,9 @@ pub struct Driver<'a> {
     now: Nanos,
     phase: Phase,
     phases: Phases,
-    /// When the faults ended, or a node of the drill died.
-    disturbed: Nanos,
-    excused: Excused,
+    wait: Wait,
     /// When the [timed reads](Plan::timed_reads) were done, if more follow.
     served: Option<Nanos>,
-    /// The limit of the plan's overtime. It is 0 without one, and once waiting is pointless.
-    overtime: Nanos,
     /// The leader of the newest term.
     leader: Option<(u64, NodeId)>,
     nemesis: Nemesis,
@@ -200,14 +194,16 @@ pub struct Driver<'a> {
     profile: Profile,
     deduplicates: bool,
     has_slow_reads: bool,
-    check_final_reads: FinalReadsCheck,
     workflow: Option<Box<dyn Workflow>>,
     /// By [number](chaos_client::Clients).
     clients: Vec<Client<'a>>,
     /// Until it was repeated after the faults.
     survey: Option<Survey<'a>>,
     bursts: Option<Bursts<'a>>,
-    response: Response,
+    /// The HTTP status of the attempt that is being handled.
+    status: Option<u16>,
+    last_responses: LastResponses,
+    ending: Ending,
     understanding: Understanding,
     gate: Gate,
     recorder: Recorder,
@@ -227,29 +223,23 @@ enum Phase {
     Faults,
     /// Their time is over, but a node still shuts down or a command still runs.
     Healing,
-    /// The reader must finish by the deadline, after so many deaths of the drill.
+    /// The reader reads all keys, after so many deaths of the drill.
     Recovery {
-        deadline: Nanos,
         deaths: usize,
     },
     /// The reader repeats its reads from the time `round` on, because they lacked writes.
     Convergence {
-        deadline: Nanos,
         round: Nanos,
     },
     /// All data is read. Slow clients must finish, or they could see writes that are not in the history.
     Quiescing,
     /// The reader tries what worked in the baseline.
-    Comparison {
-        deadline: Nanos,
-    },
+    Comparison,
     /// The reader is done, and slow clients may finish. Before a drain they must.
     Stragglers {
         deadline: Option<Nanos>,
     },
-    Drain {
-        is_overdue: bool,
-    },
+    Drain,
     Over,
 }
 
@@ -283,10 +273,8 @@ impl<'a> Driver<'a> {
             now: Nanos::ZERO,
             phase: Phase::Booted,
             phases: Phases::default(),
-            disturbed: Nanos::ZERO,
-            excused: Excused::default(),
+            wait: Wait::new(plan, (cluster.limits)(Trouble::Time).is_none()),
             served: None,
-            overtime: plan.baseline.overtime.map_or(Nanos::ZERO, |it| it.limit),
             leader: None,
             nemesis: Nemesis::new(plan, cluster.limits),
             quiet_until: Nanos::ZERO,
@@ -295,12 +283,13 @@ impl<'a> Driver<'a> {
             profile: cluster.profile,
             deduplicates: cluster.deduplicates,
             has_slow_reads: cluster.has_slow_reads,
-            check_final_reads: cluster.check_final_reads,
             workflow: catch_up(plan).or(workflow),
             clients: all.zip(0..).map(client).collect(),
             survey: None,
             bursts: None,
-            response: Response::default(),
+            status: None,
+            last_responses: LastResponses::default(),
+            ending: Ending::default(),
             understanding: Understanding::default(),
             gate: Gate::default(),
             recorder: Recorder::with_room((2 * operations + FINAL_EVENTS).min(MOST_ROOM))
@@ -362,6 +351,9 @@ impl<'a> Driver<'a> {
     #[inline]
     pub fn on(&mut self, now: Nanos, event: Event<'_>) {
         self.now = now;
+        if now > self.wait.usual && self.phase != Phase::Over && !self.is_over(now) {
+            self.watch_overtime(now);
+        }
         match event {
             Event::Alarm(Alarm::Client(client)) => self.due(client),
             Event::Alarm(Alarm::Nemesis) => {
@@ -374,17 +366,14 @@ impl<'a> Driver<'a> {
             Event::Alarm(Alarm::Heal) => self.heal(),
             Event::LoadEnded => self.end_early(),
             Event::Alarm(Alarm::Burst) => self.continue_bursts(),
-            Event::Attempt { client, attempt } => self.attempted(client, attempt),
-            Event::Status { client, status }
-                if let Some(bursts) = &mut self.bursts
-                    && bursts.has(client) =>
-            {
-                bursts.set_status(client, status);
+            Event::Alarm(Alarm::Task) => self.perform_task(),
+            Event::Performed(reading) => self.performed(reading),
+            Event::Violated(property) => self.stop_waiting(property),
+            Event::Attempt { client, attempt } => {
+                self.attempted(client, attempt);
+                self.status = None;
             }
-            Event::Status { client, status } if self.is_trial(client) => {
-                self.response.status = Some(status);
-            }
-            Event::Status { .. } => {}
+            Event::Status(status) => self.status = Some(status),
             Event::ServedBy { client, node } => {
                 if let Some(client) = self.clients.get_mut(client) {
                     client.served_by = Some(node);
@@ -429,7 +418,7 @@ impl<'a> Driver<'a> {
                 }
             }
             Event::Stalled(stall) => {
-                self.excused.add(stall, self.plan.timeouts.operation / WAITS_PER_OPERATION, now);
+                self.wait.add_stall(stall, self.plan.timeouts.operation / WAITS_PER_OPERATION, now);
             }
         }
     }
@@ -438,21 +427,38 @@ impl<'a> Driver<'a> {
         if let Some(bursts) = &mut self.bursts
             && bursts.has(client)
         {
-            self.commands.push_back(bursts.attempted(self.now, client, attempt));
+            self.commands.push_back(bursts.attempted(self.now, client, attempt, self.status));
             return self.continue_bursts();
         }
         let attempt = self.understand(client, attempt);
         let is_response = matches!(attempt, Attempt::Answered(Reply::Fail(_)));
-        self.response.has_arrived |= self.is_trial(client)
-            && matches!(
-                attempt,
-                Attempt::Answered(_)
-                    | Attempt::Refused(_)
-                    | Attempt::Declined(_)
-                    | Attempt::Unexplained(_)
-            );
+        if self.has_slow_reads {
+            self.note_response(client, &attempt);
+        }
         let todo = self.clients[client].session.attempted(self.now, attempt);
         self.follow(client, todo, is_response);
+    }
+
+    /// Tells the survey, the script and the record of refusals how a node has treated a request.
+    fn note_response(&mut self, client: usize, attempt: &Attempt) {
+        let Some(node) = self.clients[client].asked.take() else { return };
+        let has_responded =
+            !matches!(attempt, Attempt::Broken { .. } | Attempt::Elapsed | Attempt::Unsent);
+        if has_responded && let Some(script) = &mut self.script {
+            script.responded(node);
+        }
+        let Some(op) = self.clients[client].sending().filter(|_| client == self.reader()) else {
+            return;
+        };
+        let sample = has_responded.then(|| self.sample(&op.f, node, attempt));
+        if self.is_trial(client)
+            && let Some(survey) = &mut self.survey
+        {
+            survey.has_response |= has_responded;
+        }
+        if self.plan.target.server.is_some() {
+            self.last_responses.add(self.now, node, sample);
+        }
     }
 
     /// Whether [`Event::Observed`] with this observation is known to change nothing.
@@ -472,10 +478,8 @@ impl<'a> Driver<'a> {
     #[inline]
     pub fn is_over(&self, now: Nanos) -> bool {
         match self.phase {
-            Phase::Recovery { deadline, .. } => now > self.wait(deadline).last() + self.grace(),
-            Phase::Convergence { deadline, .. } => {
-                now > self.wait(deadline).last() + self.plan.time_to_recover() + self.grace()
-            }
+            Phase::Recovery { .. } => now > self.wait.end(),
+            Phase::Convergence { .. } => now > self.wait.end() + self.plan.time_to_recover(),
             Phase::Stragglers { deadline: Some(deadline) } => now > deadline,
             phase => phase == Phase::Over,
         }
@@ -486,32 +490,10 @@ impl<'a> Driver<'a> {
         self.phases.healed.is_some() && self.phases.recovered.is_none()
     }
 
-    /// What follows, in this order, when it [is over](Driver::is_over).
-    pub fn last_tasks(&self) -> Vec<Task> {
-        let Some(healed) = self.phases.healed else { return Vec::new() };
-        let needs_health = self.plan.checks.contains(&Property::HEALTH)
-            || self.plan.template.as_ref().is_some_and(Template::has_ending);
-        let deadline = self.wait(healed + self.plan.settle + self.plan.time_to_recover());
-        // A drill may have killed the leader.
-        let election = self.wait(self.disturbed + self.plan.time_to_recover());
-        let commands = [CommandKind::Eventually, CommandKind::Finally].map(Task::Run);
-        let suite = self.plan.template.as_ref().and_then(|all| all.of_kind(CommandKind::Suite));
-        [Task::Interrupt]
-            .into_iter()
-            .chain(needs_health.then_some(Task::AwaitHealth(deadline)))
-            .chain(
-                chaos_plan::election::is_awaited(self.plan)
-                    .then_some(Task::AwaitElection(election)),
-            )
-            .chain(commands)
-            .chain(suite.map(|_| Task::Suite(deadline)))
-            .collect()
-    }
-
     /// Whether this client is doing the final reads.
     pub fn is_final_reader(&self, client: usize) -> bool {
         client == self.reader()
-            && matches!(self.phase, Phase::Recovery { deaths: 0, .. } | Phase::Convergence { .. })
+            && matches!(self.phase, Phase::Recovery { deaths: 0 } | Phase::Convergence { .. })
     }
 
     /// The history since the last export, if it takes more than about so many bytes. [`Driver::finish`] leaves it out.
@@ -600,7 +582,6 @@ mod tests {
             can: &|_| true,
             deduplicates: true,
             has_slow_reads: true,
-            check_final_reads: chaos_check::check::of_final_reads,
         };
         let mut driver = Driver::new(plan, &booted);
         driver.start(now);

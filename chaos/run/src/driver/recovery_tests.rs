@@ -36,7 +36,6 @@ fn verdict(plan: &Plan, profile: Profile, mut server: impl FnMut(Call) -> Reply)
         can: &|_| true,
         deduplicates: false,
         has_slow_reads: true,
-        check_final_reads: chaos_check::check::of_final_reads,
     };
     let (mut driver, mut now) = (Driver::new(plan, &booted), Nanos::ZERO);
     let (mut agenda, mut recorded) = (Vec::new(), Recorded::default());

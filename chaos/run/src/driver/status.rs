@@ -1,6 +1,6 @@
 //! What a run is doing, for the display of progress.
 
-use super::{Driver, Phase};
+use super::{Driver, Phase, Task};
 use arrayvec::ArrayString;
 use chaos_plan::facts::probe::Stage;
 use serde::{Deserialize, Serialize};
@@ -57,10 +57,14 @@ impl Driver<'_> {
         match self.phase {
             Phase::Booted | Phase::InitialState { .. } | Phase::Baseline => RunStatus::Baseline,
             Phase::Faults | Phase::Healing => RunStatus::Faults(self.nemesis.attempts()),
-            Phase::Recovery { deaths: 1.., .. } => RunStatus::Drill,
+            Phase::Recovery { deaths: 1.. } => RunStatus::Drill,
             Phase::Recovery { .. } => RunStatus::Awaiting(Stage::Reads),
             Phase::Convergence { .. } => RunStatus::Awaiting(Stage::Convergence),
-            Phase::Drain { .. } => RunStatus::Awaiting(Stage::Drain),
+            Phase::Drain => RunStatus::Awaiting(Stage::Drain),
+            Phase::Over if let Some(Task::Sample(stage)) = self.task() => {
+                RunStatus::Awaiting(stage)
+            }
+            Phase::Over if self.task().is_some() => RunStatus::Commands,
             _ => RunStatus::Awaiting(Stage::Operations),
         }
     }

@@ -1,7 +1,7 @@
 //! Which operations work at which node: before the faults, and again after them.
 //!
-//! A *pass* tries each operation at each node. The baseline is the pass at which the results have settled. After the
-//! faults, passes repeat until each operation has succeeded as often as then.
+//! A *pass* tries each operation at each node, several times in a row. The baseline is the pass at which the results have
+//! settled. After the faults, passes repeat until each operation succeeds at as many nodes as then, and as reliably.
 
 use super::Pace;
 use chaos_checker::EventType;
@@ -18,14 +18,6 @@ const SILENCE: Nanos = Nanos::from_secs(2);
 
 type Pass = BTreeMap<Probe, Vec<Sample>>;
 
-/// What the backend has seen of the present trial.
-#[derive(Clone, Copy, Default)]
-pub(super) struct Response {
-    pub(super) has_arrived: bool,
-    /// Its HTTP status.
-    pub(super) status: Option<u16>,
-}
-
 pub(super) struct Survey<'a> {
     plan: &'a Plan,
     /// The trials of a pass: writes first, so that reads can show them.
@@ -35,22 +27,28 @@ pub(super) struct Survey<'a> {
     values: Values,
     rng: Rng,
     baseline: Pass,
-    /// The declared refusals of the baseline, by operation. They mark followers, so they are no success.
-    of_followers: BTreeSet<(&'static str, String)>,
+    /// The operations that have succeeded at each node in the baseline.
+    served: BTreeSet<(NodeId, &'static str)>,
+    /// The declared refusals of the baseline by operation, and whether a node that serves it has sent them, as for an
+    /// empty stock. The others mark followers, so they are no success.
+    refusals: BTreeMap<(&'static str, String), bool>,
     round: Round,
     has_aged: bool,
+    pub(super) pass_began: Nanos,
+    /// Whether any node has responded to the present request.
+    pub(super) has_response: bool,
 }
 
 /// The passes before the faults, or those after them.
 #[derive(Default)]
 struct Round {
     began: Nanos,
-    /// After the faults: a pass that begins later than this is the last.
-    deadline: Option<Nanos>,
-    /// When a pass began after the deadline. It is the last, unless a busy machine has extended that since.
-    last_pass: Option<Nanos>,
+    follows_faults: bool,
+    /// Whether an error ends a trial at once, as in every second pass after the faults.
+    tries_once: bool,
     /// The first is under way.
     queue: VecDeque<(NodeId, &'static Operation)>,
+    streak: Streak,
     pass: Pass,
     written: Vec<Value>,
     /// The first value of a counter at each node. Its additions are all alike, so it shows them by growing.
@@ -59,6 +57,18 @@ struct Round {
     was_refused: bool,
     /// For each probe, the first pass that showed no loss.
     restored: Pass,
+}
+
+/// The requests of the present trial.
+#[derive(Default)]
+struct Streak {
+    /// The successes since the last failure.
+    length: usize,
+    failures: Vec<Outcome>,
+    has_succeeded: bool,
+    has_responded: bool,
+    /// Why a read that succeeded has not shown a new write.
+    stale: Option<String>,
 }
 
 impl<'a> Survey<'a> {
@@ -73,9 +83,7 @@ impl<'a> Survey<'a> {
         let mut trials = Vec::new();
         for operations in [writes, reads] {
             for node in (1..=plan.serving()).map(NodeId) {
-                for operation in &operations {
-                    trials.extend(std::iter::repeat_n((node, *operation), repeats(plan)));
-                }
+                trials.extend(operations.iter().map(|operation| (node, *operation)));
             }
         }
         (!trials.is_empty() && !plan.final_reads.is_empty()).then(|| Survey {
@@ -84,69 +92,69 @@ impl<'a> Survey<'a> {
             values: Values::new(plan.nodes, 1).above(plan.baseline.values_above),
             rng: Rng::stream(plan.seed, "baseline"),
             baseline: Pass::new(),
-            of_followers: BTreeSet::new(),
+            served: BTreeSet::new(),
+            refusals: BTreeMap::new(),
             round: Round { began: now, queue: trials.clone().into(), ..Round::default() },
             trials,
             has_aged: plan.baseline.stays_recent,
+            pass_began: now,
+            has_response: false,
         })
     }
 
     /// Begins the passes after the faults.
-    pub(super) fn repeat(&mut self, now: Nanos, deadline: Nanos) {
+    pub(super) fn repeat(&mut self, now: Nanos) {
         let queue = self.trials.clone().into();
-        self.round = Round { began: now, deadline: Some(deadline), queue, ..Round::default() };
+        self.round = Round { began: now, follows_faults: true, queue, ..Round::default() };
+        self.pass_began = now;
     }
 
-    /// Changes the deadline of those passes.
-    pub(super) fn wait_until(&mut self, deadline: Nanos) {
-        self.round.deadline = Some(deadline);
+    /// Returns the first request of a further pass.
+    pub(super) fn begin_pass(&mut self, at: Nanos) -> Option<PlannedOperation> {
+        (self.round.queue, self.round.pass) = (self.trials.clone().into(), Pass::new());
+        (self.pass_began, self.round.tries_once) =
+            (at, self.round.follows_faults && !self.round.tries_once);
+        self.next()
     }
 
-    /// The next trial and its time. None if the round is over.
-    pub(super) fn next(&mut self, now: Nanos) -> Option<(Nanos, PlannedOperation)> {
-        let at = if self.round.queue.is_empty() { self.next_pass(now)? } else { now };
-        let (node, operation) = self.round.queue[0];
+    /// The next request. None if the pass is over.
+    pub(super) fn next(&mut self) -> Option<PlannedOperation> {
+        let &(node, operation) = self.round.queue.front()?;
         let key = if operation.keyless { &Value::Nil } else { &self.plan.final_reads[0] };
         let value = (operation.argument)(&mut self.values, &mut self.rng);
         let op = Op { f: operation.f.to_owned(), key: key.clone(), value };
-        Some((at, PlannedOperation { op, first: Some(node), ..self.plan.read_of(key) }))
+        Some(PlannedOperation { op, first: Some(node), ..self.plan.read_of(key) })
     }
 
-    fn next_pass(&mut self, now: Nanos) -> Option<Nanos> {
+    /// When the next pass before the faults begins. None if the baseline is complete.
+    pub(super) fn next_baseline_pass(&mut self, now: Nanos) -> Option<Nanos> {
         // A crash may lose all recent writes, so those of the first pass must be old when the faults begin.
         if let Some(window) = self.plan.allowed_loss.and_then(AllowedLoss::window)
             && !std::mem::replace(&mut self.has_aged, true)
         {
-            self.round = Round {
-                began: now + window,
-                queue: self.trials.clone().into(),
-                ..Round::default()
-            };
+            self.round = Round { began: now + window, ..Round::default() };
             return Some(now + window);
         }
-        let is_over = match self.round.deadline {
-            None => self.has_settled(now),
-            Some(deadline) => self.is_restored() || self.round.last_pass >= Some(deadline),
-        };
-        if is_over {
-            return None;
-        }
-        let round = &mut self.round;
-        let start = now + Pace::Request.pause(now - round.began);
-        round.last_pass = round.deadline.is_some_and(|deadline| start >= deadline).then_some(start);
-        (round.queue, round.pass) = (self.trials.clone().into(), Pass::new());
-        Some(start)
+        (!self.has_settled(now)).then(|| now + Pace::Request.pause(now - self.round.began))
     }
 
     /// Takes the pass as the baseline. Returns whether another one would add nothing.
     fn has_settled(&mut self, now: Nanos) -> bool {
         let previous = std::mem::replace(&mut self.baseline, self.round.pass.clone());
+        // A node or an operation may stop working during the baseline, which must not excuse it.
+        for (probe, earlier) in &previous {
+            let (then, count) = (successes(&previous, probe), successes(&self.baseline, probe));
+            if count < then && (count == 0 || *probe == Probe::Responds) {
+                self.baseline.insert(probe.clone(), earlier.clone());
+            }
+        }
         let waited = now.saturating_sub(self.round.began);
         let is_settled = |(probe, trials): (&Probe, &Vec<_>)| {
             let count = successes(&self.baseline, probe);
             let wait = match probe {
                 Probe::Responds => SILENCE,
                 Probe::ShowsWrites => self.plan.settle,
+                Probe::Reliable(_) => return true,
                 _ => Nanos::ZERO,
             };
             let is_same = !previous.is_empty() && count == successes(&previous, probe);
@@ -165,53 +173,86 @@ impl<'a> Survey<'a> {
         restored.len() == self.baseline.len()
     }
 
-    /// Takes the result of the trial under way.
-    pub(super) fn record(&mut self, op: &Op, done: &Completion, response: Response) {
-        let has_responded = response.has_arrived;
-        let Some((node, operation)) = self.round.queue.pop_front() else { return };
-        let reason = done.setback.as_ref().or(done.error.as_ref()).cloned().unwrap_or_default();
-        let refusal =
-            declared_refusal(self.plan, done, response.status).map(|kind| (operation.f, kind));
-        self.of_followers.extend(refusal.clone().filter(|_| self.round.deadline.is_none()));
+    /// Takes the result of a request.
+    pub(super) fn record(&mut self, op: &Op, done: &Completion, status: Option<u16>) {
+        let has_response = std::mem::take(&mut self.has_response);
+        let Some(&(node, operation)) = self.round.queue.front() else { return };
+        let refusal = declared_refusal(self.plan, done, status).map(|kind| (operation.f, kind));
         let is_ok = done.kind == EventType::Ok;
-        let Round { pass, written, sums, queue, was_refused, .. } = &mut self.round;
-        let is_refused = !is_ok && has_responded && Outcome::may_be_refusal(response.status);
-        let mut add = |probe: Probe, holds: bool, reason: &str| {
-            let outcome = match (holds, is_refused) {
-                (true, _) => Outcome::Works,
-                (false, true) => {
-                    Outcome::Refused { reason: reason.to_owned(), status: response.status }
-                }
-                (false, false) => Outcome::Fails(reason.to_owned()),
-            };
-            pass.entry(probe.clone()).or_default().push(Sample { probe, node, outcome });
-        };
-        let works = is_ok || refusal.is_some_and(|it| !self.of_followers.contains(&it));
-        add(Probe::Succeeds(operation.f.to_owned()), works, &reason);
-        if operation.f == self.plan.read {
-            add(Probe::Responds, has_responded, &reason);
+        if !self.round.follows_faults {
+            self.served.extend(is_ok.then_some((node, operation.f)));
+            if let Some(refusal) = refusal.clone() {
+                *self.refusals.entry(refusal).or_default() |=
+                    self.served.contains(&(node, operation.f));
+            }
         }
+        let works = is_ok || refusal.is_some_and(|kind| self.refusals.get(&kind) != Some(&false));
+        let Round {
+            written, sums, was_refused, streak, follows_faults, tries_once, restored, ..
+        } = &mut self.round;
         match self.probe {
             Some(probe) if op.f == probe.write && is_ok => written.push(op.value.clone()),
             Some(probe) if op.f == probe.write => *was_refused |= works,
-            Some(probe) if op.f == self.plan.read => {
+            Some(probe) if op.f == self.plan.read && is_ok => {
                 let shows = match done.value {
                     Value::Int(sum) => sum > *sums.entry(node).or_insert(sum),
                     _ => written.iter().any(|value| (probe.shows)(&done.value, value)),
                 };
-                let stale = written.first().map(|first| {
-                    format!("{first} was acknowledged, but `{}` returned {}", op.f, done.value)
-                });
-                let holds = is_ok && (shows || *was_refused);
-                add(Probe::ShowsWrites, holds, &stale.filter(|_| is_ok).unwrap_or(reason.clone()));
+                if !shows && !*was_refused {
+                    streak.stale = Some(written.first().map_or_else(String::new, |first| {
+                        format!("{first} was acknowledged, but `{}` returned {}", op.f, done.value)
+                    }));
+                }
             }
             _ => {}
         }
-        // Each of its other writes would cost a timeout.
-        while let Some((_, skipped)) =
-            queue.pop_front_if(|(at, next)| !has_responded && *at == node && !next.reads)
+        streak.has_responded |= has_response;
+        streak.has_succeeded |= works;
+        streak.length = if works { streak.length + 1 } else { 0 };
+        if !works {
+            let reason = done.setback.as_ref().or(done.error.as_ref()).cloned().unwrap_or_default();
+            streak.failures.push(match has_response {
+                true => Outcome::of_error(self.plan, &reason, status),
+                false => Outcome::Fails(reason),
+            });
+        }
+        // One error response gets a second try. Equal passes could otherwise fall into step with a server that refuses every
+        // tenth request. Before the faults that try cannot make the operation reliable, so one success ends it.
+        let is_flaky = !*follows_faults && !streak.failures.is_empty();
+        let is_proven = restored.contains_key(&Probe::Reliable(op.f.clone()))
+            && !(operation.reads && self.plan.serving() < self.plan.nodes);
+        let length = if is_flaky || is_proven { 1 } else { streak_length(self.plan) };
+        if streak.length == length
+            || streak.failures.len() > usize::from(streak.has_responded && !*tries_once)
         {
-            add(Probe::Succeeds(skipped.f.to_owned()), false, &reason);
+            self.end_trial();
+        }
+    }
+
+    fn end_trial(&mut self) {
+        let Round { pass, queue, streak, follows_faults, .. } = &mut self.round;
+        let Streak { length, mut failures, has_succeeded, has_responded, stale } =
+            std::mem::take(streak);
+        let Some((node, operation)) = queue.pop_front() else { return };
+        let is_reliable = length > 0 && (*follows_faults || failures.is_empty());
+        let failure = failures.pop().unwrap_or(Outcome::Works);
+        let unless = |works: bool| if works { Outcome::Works } else { failure.clone() };
+        let mut add = |probe: Probe, outcome: Outcome| {
+            pass.entry(probe.clone()).or_default().push(Sample { probe, node, outcome });
+        };
+        // Each further write to a silent node would cost a timeout.
+        let is_skipped =
+            |(at, next): &mut (NodeId, &Operation)| !has_responded && *at == node && !next.reads;
+        let skipped = std::iter::from_fn(|| queue.pop_front_if(is_skipped).map(|(_, next)| next));
+        for Operation { f, .. } in [operation].into_iter().chain(skipped) {
+            add(Probe::Succeeds((*f).to_owned()), unless(has_succeeded));
+            add(Probe::Reliable((*f).to_owned()), unless(is_reliable));
+        }
+        if operation.f == self.plan.read {
+            add(Probe::Responds, unless(has_responded));
+            if self.probe.is_some() {
+                add(Probe::ShowsWrites, stale.map_or(unless(has_succeeded), Outcome::Fails));
+            }
         }
     }
 
@@ -235,18 +276,12 @@ impl<'a> Survey<'a> {
     }
 
     /// The result of the passes after the faults.
-    pub(super) fn samples(self, now: Nanos) -> Samples {
-        let Round { began, mut pass, restored, .. } = self.round;
-        pass.extend(restored);
-        let [before, after] = [self.baseline, pass].map(|it| it.into_values().flatten().collect());
-        Samples {
-            stage: Stage::Operations,
-            began,
-            settled: now,
-            before,
-            after,
-            unfinished: BTreeSet::new(),
-        }
+    pub(super) fn samples(&self, now: Nanos) -> Samples {
+        let mut pass = self.round.pass.clone();
+        pass.extend(self.round.restored.clone());
+        let [before, after] =
+            [&self.baseline, &pass].map(|all| all.values().flatten().cloned().collect());
+        Samples { before, after, ..Samples::new(Stage::Operations, self.round.began, now) }
     }
 }
 
@@ -272,9 +307,11 @@ fn successes(pass: &Pass, probe: &Probe) -> usize {
     pass.get(probe).into_iter().flatten().filter(|sample| sample.works()).count()
 }
 
-/// How often an operation is tried in a row. The node that clients talk to may balance the load over all others.
-fn repeats(plan: &Plan) -> usize {
+/// How often an operation must succeed in a row. The node that clients talk to may balance the load over all others.
+fn streak_length(plan: &Plan) -> usize {
     // A queue may lose a first message on a connection that the faults have broken.
     let least = if plan.allowed_loss == Some(AllowedLoss::Messages) { 5 } else { 1 };
-    usize::from(plan.nodes.saturating_sub(plan.serving())).max(least)
+    usize::from(plan.nodes.saturating_sub(plan.serving()))
+        .max(plan.baseline.streak as usize)
+        .max(least)
 }

@@ -37,7 +37,6 @@ fn execute(plan: &Plan, quirk: Quirk<'_>) -> Recorded {
         can: &|_| true,
         deduplicates: false,
         has_slow_reads: true,
-        check_final_reads: chaos_check::check::of_final_reads,
     };
     let (mut driver, mut now, mut trace) = (Driver::new(plan, &booted), Nanos::ZERO, Vec::new());
     let mut store = BTreeMap::from([(Value::from("y"), Value::from("seeded"))]);
@@ -58,6 +57,9 @@ fn execute(plan: &Plan, quirk: Quirk<'_>) -> Recorded {
                 Command::Completed { .. }
                 | Command::Inject(_)
                 | Command::FindListener(_)
+                | Command::FindViolation
+                | Command::AdvanceDate(_)
+                | Command::Perform(_)
                 | Command::Disconnect { .. },
             ) => {
                 continue;

@@ -78,7 +78,7 @@ impl Driver<'_> {
             return Attempt::Unexplained(reason);
         }
         // Other errors may be refusals that the rules leave out. A lock without contention has no reason for one.
-        let is_success = self.response.status.is_some_and(|status| (200..300).contains(&status));
+        let is_success = self.status.is_some_and(|status| (200..300).contains(&status));
         match &attempt {
             _ if self.phase != Phase::Baseline => {}
             Attempt::Answered(Reply::Ok(_) | Reply::Fail(_)) => {

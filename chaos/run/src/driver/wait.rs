@@ -1,12 +1,25 @@
 //! The one wait: how often a stage of the recovery is tried, and until when.
 //!
-//! A stage only says whether something is still pending. It has a usual time, which follows from `recovery`. A plan with
-//! [overtime](chaos_plan::plan::Overtime) then keeps waiting. A stated deadline does not run while load from outside the run
-//! keeps the cluster waiting, so a cluster that misses it has had its whole time.
+//! A stage only says whether something is still pending. It has a usual time, which follows from `recovery`.
+//!
+//! * If the workload states that time, it is a deadline. It does not run while load from outside the run keeps the
+//!   cluster waiting, so a cluster that misses it has had its whole time.
+//! * Otherwise the stage continues in [overtime](Overtime), for at least twice the longest outage: a backoff that
+//!   doubles can pause for as long as the outage has lasted. An exact run then advances the date by a day, so that
+//!   leases end, and waits again.
 
-use chaos_node::Nanos;
-use chaos_plan::facts::probe::Stage;
-use chaos_plan::plan::Overtime;
+use super::{Command, Driver};
+use chaos_node::{Nanos, NodeId};
+use chaos_plan::diagnostic::Diagnostic;
+use chaos_plan::facts::Payload;
+use chaos_plan::facts::notes::{Comparison, Note};
+use chaos_plan::facts::probe::{Samples, Stage};
+use chaos_plan::faults::idle;
+use chaos_plan::plan::template::Template;
+use chaos_plan::plan::{Overtime, Plan, Property};
+use chaos_property::FaultRecord;
+
+const DAY: Nanos = Nanos::from_secs(24 * 3600);
 
 /// What one attempt of a stage costs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -15,7 +28,7 @@ pub enum Pace {
     Poll,
     /// A few requests.
     Request,
-    /// A read of all data, or a test suite.
+    /// A read of all data, concurrent reads, or a test suite.
     Round,
 }
 
@@ -25,20 +38,11 @@ impl Pace {
         let (fraction, least, most) = match self {
             // With longer pauses, the traffic of a worker would not count as sustained.
             Pace::Poll => (10, 50, Nanos::from_secs(2)),
-            Pace::Request => (10, 50, Nanos::from_secs(10)),
+            Pace::Request => (10, 50, Nanos::MAX),
             Pace::Round => (2, 500, Nanos::MAX),
         };
         (waited / fraction).clamp(Nanos::from_millis(least), most)
     }
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Wait {
-    /// When the last fault ended.
-    pub since: Nanos,
-    pub usual: Nanos,
-    /// The length of the whole wait with overtime, or 0.
-    pub(super) overtime: Nanos,
 }
 
 /// A run that is in overtime.
@@ -48,29 +52,6 @@ pub struct Overdue {
     pub waited: Nanos,
 }
 
-impl Wait {
-    pub fn last(self) -> Nanos {
-        self.usual.max(self.since + self.overtime)
-    }
-
-    #[must_use]
-    pub fn without_overtime(self) -> Wait {
-        Wait { overtime: Nanos::ZERO, ..self }
-    }
-
-    pub fn overdue(self, stage: Stage, now: Nanos) -> Option<Overdue> {
-        (self.usual < now && now <= self.last())
-            .then(|| Overdue { stage, waited: now - self.since })
-    }
-
-    /// When to try again after an attempt that began at `began` and has failed. One attempt begins at the end of the
-    /// usual time, and the last at the limit.
-    pub fn retry(self, pace: Pace, began: Nanos, now: Nanos) -> Option<Nanos> {
-        let limit = [self.usual, self.last()].into_iter().find(|limit| began < *limit)?;
-        Some((now + pace.pause(now.saturating_sub(self.since))).min(limit).max(now))
-    }
-}
-
 /// How long load from outside the run has kept nodes, their messages or the tester waiting for a CPU.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Stall {
@@ -78,56 +59,284 @@ pub struct Stall {
     pub longest: Nanos,
 }
 
-/// The time that does not count towards the present deadline.
-#[derive(Clone, Copy, Default)]
-pub(super) struct Excused {
-    since: Nanos,
-    time: Nanos,
+/// A run advances the date at most once.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Date {
+    Fixed,
+    MayAdvance,
+    /// At this time, for the present stage.
+    Advanced(Nanos),
+    /// At this time, for an earlier stage.
+    AdvancedBefore(Nanos),
 }
 
-impl Excused {
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Wait {
+    stage: Stage,
+    /// When the last fault ended, or a node of the drill died.
+    pub(super) since: Nanos,
+    /// The end of the stage's usual time. It is the maximum between stages.
+    pub(super) usual: Nanos,
+    /// The length of the whole wait. It is zero without overtime, and once waiting is pointless.
+    pub(super) overtime: Nanos,
+    is_stated: bool,
+    date: Date,
+    /// The time that does not count towards a stated deadline, and since when it is measured.
+    stalled: Nanos,
+    stalled_since: Nanos,
+    /// The last stage whose overtime was recorded.
+    noted: Option<Stage>,
+    /// When a run in overtime next checks whether its verdict is final.
+    next_check: Nanos,
+}
+
+impl Wait {
     /// A single stall of this length can make the operations of clients fail, whatever their timeout.
     const LONG_STALL: Nanos = Nanos::from_millis(250);
 
-    pub(super) fn since(since: Nanos) -> Excused {
-        Excused { since, time: Nanos::ZERO }
+    pub(super) fn new(plan: &Plan, can_advance_date: bool) -> Wait {
+        Wait {
+            stage: Stage::Reads,
+            since: Nanos::ZERO,
+            usual: Nanos::MAX,
+            overtime: plan.baseline.overtime.map_or(Nanos::ZERO, |overtime| overtime.limit),
+            is_stated: plan.has_deadline(),
+            date: if can_advance_date { Date::MayAdvance } else { Date::Fixed },
+            stalled: Nanos::ZERO,
+            stalled_since: Nanos::ZERO,
+            noted: None,
+            next_check: Nanos::ZERO,
+        }
+    }
+
+    /// Makes the overtime last twice as long as the longest time in which some fault was active.
+    pub(super) fn outlast(&mut self, faults: &[FaultRecord]) {
+        let outages = faults.iter().filter(|fault| fault.kind != idle::KIND.name);
+        let mut spans = Vec::from_iter(outages.filter_map(|fault| fault.applied.zip(fault.ended)));
+        spans.sort_unstable();
+        let (mut from, mut to) = (Nanos::ZERO, Nanos::ZERO);
+        for (start, end) in spans {
+            (from, to) = (if start > to { start } else { from }, to.max(end));
+            self.overtime = self.overtime.max((to - from) * 2);
+        }
+    }
+
+    pub(super) fn begin(&mut self, stage: Stage, usual: Nanos, now: Nanos) {
+        (self.usual, self.stalled, self.stalled_since) = (usual, Nanos::ZERO, now);
+        self.continue_with(stage);
+    }
+
+    /// Begins a stage that shares its time with the last.
+    pub(super) fn continue_with(&mut self, stage: Stage) {
+        self.stage = stage;
+        if let Date::Advanced(time) = self.date {
+            self.date = Date::AdvancedBefore(time);
+        }
     }
 
     /// Short stalls add up. One beyond `tolerated` causes timeouts and elections, so the cluster gets its whole time again.
-    pub(super) fn add(&mut self, stall: Stall, tolerated: Nanos, now: Nanos) {
-        let elapsed = now.saturating_sub(self.since);
+    pub(super) fn add_stall(&mut self, stall: Stall, tolerated: Nanos, now: Nanos) {
+        let elapsed = now.saturating_sub(self.stalled_since).min(Overtime::LIMIT);
         let is_long = stall.longest > tolerated.min(Self::LONG_STALL);
-        self.time = if is_long { elapsed } else { elapsed.min(self.time + stall.total) };
+        self.stalled = if is_long { elapsed } else { elapsed.min(self.stalled + stall.total) };
     }
 
-    pub(super) fn time(self) -> Nanos {
-        self.time.min(Overtime::LIMIT)
+    /// A drain also continues after a stated deadline, to distinguish late work from lost work.
+    fn has_overtime(&self) -> bool {
+        self.overtime > Nanos::ZERO && (!self.is_stated || self.stage == Stage::Drain)
+    }
+
+    /// The length of the wait after the date was advanced. It only has to outlast the timer that looks at the leases.
+    fn second_wait(&self) -> Nanos {
+        self.overtime.min(Overtime::LIMIT)
+    }
+
+    /// How long a drain in overtime waits without progress.
+    pub(super) fn length(&self) -> Nanos {
+        if matches!(self.date, Date::Advanced(_)) { self.second_wait() } else { self.overtime }
+    }
+
+    /// When the present wait is over. A second one may follow.
+    pub(super) fn limit(&self) -> Nanos {
+        let first = self.usual.max(self.since + self.overtime);
+        match self.date {
+            _ if self.is_stated => self.usual + self.stalled,
+            Date::Advanced(time) | Date::AdvancedBefore(time) => {
+                first.max(time + self.second_wait())
+            }
+            Date::Fixed | Date::MayAdvance => first,
+        }
+    }
+
+    /// When the stage is over at the latest.
+    #[inline]
+    pub(super) fn end(&self) -> Nanos {
+        // The attempt that begins at the limit must be able to finish before the date is advanced.
+        let may_advance = self.date == Date::MayAdvance && self.has_overtime();
+        self.limit() + if may_advance { Overtime::LIMIT } else { Nanos::ZERO }
+    }
+
+    fn overdue(&self, now: Nanos) -> Option<Overdue> {
+        (now > self.usual && self.has_overtime())
+            .then(|| Overdue { stage: self.stage, waited: now - self.since })
+    }
+
+    /// When to try again after an attempt that began at `began` and has failed. One attempt begins at the end of the
+    /// usual time, and the last at the limit.
+    fn retry(&self, pace: Pace, began: Nanos, now: Nanos) -> Option<Nanos> {
+        let limit = [self.usual, self.limit()].into_iter().find(|limit| began < *limit)?;
+        Some((now + pace.pause(now.saturating_sub(self.since))).min(limit).max(now))
+    }
+}
+
+impl Driver<'_> {
+    /// What the run waits for, if it is in overtime.
+    pub fn overdue(&self, now: Nanos) -> Option<Overdue> {
+        self.wait.overdue(now).filter(|overdue| self.wait.noted == Some(overdue.stage))
+    }
+
+    /// From now on only the usual times apply.
+    pub fn end_overtime(&mut self) {
+        self.wait.overtime = Nanos::ZERO;
+    }
+
+    /// The time that the workload allows for a stage which begins now.
+    pub(super) fn usual_end(&self) -> Nanos {
+        self.now + self.plan.settle + self.plan.time_to_recover()
+    }
+
+    /// Records that a stage is in overtime, and asks now and then whether waiting can still change the verdict.
+    pub(super) fn watch_overtime(&mut self, at: Nanos) {
+        let Some(Overdue { stage, .. }) = self.wait.overdue(at) else { return };
+        if self.wait.noted.replace(stage) != Some(stage) {
+            self.record(Note::Overdue(stage));
+        }
+        // A last test command needs a cluster that has had its whole time.
+        let has_command = self.plan.template.as_ref().is_some_and(Template::has_ending);
+        if self.now >= self.wait.next_check && self.plan.baseline.ends_at_violation && !has_command
+        {
+            self.wait.next_check = self.now * 2;
+            self.commands.push_back(Command::FindViolation);
+        }
+    }
+
+    /// No wait can repair the violation of this property.
+    pub(super) fn stop_waiting(&mut self, violated: Property) {
+        self.record(Note::Decided(violated));
+        self.end_overtime();
+    }
+
+    /// Takes an attempt that began at this time and left something pending. Returns when to try again, or None if the
+    /// stage has failed. The samples are recorded when the wait is over.
+    pub(super) fn retry(
+        &mut self,
+        pace: Pace,
+        began: Nanos,
+        samples: Option<Samples>,
+    ) -> Option<Nanos> {
+        if let Some(next) = self.wait.retry(pace, began, self.now) {
+            self.watch_overtime(self.now + Nanos(1));
+            return Some(next);
+        }
+        if let Some(samples) = samples {
+            self.record_samples(samples);
+        }
+        self.advance_date().then_some(self.now)
+    }
+
+    /// Records a stage, unless it is still pending after the date was advanced. An expired session would then replace the
+    /// true error.
+    pub(super) fn record_samples(&mut self, samples: Samples) {
+        if matches!(self.wait.date, Date::Advanced(_)) {
+            return;
+        }
+        if samples.stage == Stage::Operations {
+            self.record(Note::Comparison(Comparison::of(&samples)));
+        }
+        self.record(samples);
+    }
+
+    /// Begins the second wait, if there is one.
+    pub(super) fn advance_date(&mut self) -> bool {
+        let advances = self.wait.date == Date::MayAdvance && self.wait.has_overtime();
+        if advances {
+            self.wait.date = Date::Advanced(self.now);
+            self.record_date_jump(false);
+            self.commands.push_back(Command::AdvanceDate(DAY));
+        }
+        advances
+    }
+
+    /// Nothing is pending in the present stage. Records what that took beyond its time.
+    pub(super) fn pass_stage(&mut self) {
+        let Wait { usual, stalled, is_stated, date, .. } = self.wait;
+        if is_stated && self.now > usual && stalled > Nanos::ZERO && self.wait.stage != Stage::Drain
+        {
+            self.record(Note::Stalled(stalled));
+        }
+        if let Date::Advanced(time) = date {
+            self.wait.date = Date::AdvancedBefore(time);
+            self.record_date_jump(true);
+        }
+    }
+
+    fn record_date_jump(&mut self, has_helped: bool) {
+        self.record(Note::Diagnostic(Diagnostic::DateAdvanced {
+            stage: self.wait.stage,
+            has_helped,
+        }));
+    }
+
+    pub(super) fn record(&mut self, fact: impl Into<Payload>) {
+        let fact = fact.into();
+        let node = match &fact {
+            Payload::Note(Note::Comparison(Comparison { loss: Some(loss), .. })) => loss.node,
+            _ => NodeId(1),
+        };
+        self.commands.push_back(Command::Record(node, Box::new(fact)));
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use chaos_plan::testing::{fault, plan};
+
+    fn wait(overtime: Nanos) -> Wait {
+        let (since, usual) = (Nanos::from_secs(5), Nanos::from_secs(8));
+        Wait { since, usual, overtime, is_stated: false, ..Wait::new(&plan(), false) }
+    }
 
     #[test]
     fn every_pace_tries_at_both_limits_and_then_stops() {
-        let (since, usual) = (Nanos::from_secs(5), Nanos::from_secs(8));
-        let whole = Wait { since, usual, overtime: Overtime::LIMIT };
         for (pace, most) in [(Pace::Poll, 230), (Pace::Request, 100), (Pace::Round, 20)] {
-            for wait in [whole, whole.without_overtime()] {
+            for wait in [wait(Overtime::LIMIT), wait(Nanos::ZERO)] {
                 let attempts =
-                    std::iter::successors(Some(since), |now| wait.retry(pace, *now, *now));
+                    std::iter::successors(Some(wait.since), |now| wait.retry(pace, *now, *now));
                 let attempts = Vec::from_iter(attempts.take(most));
-                assert!(attempts.contains(&usual), "{pace:?}");
-                assert_eq!(attempts.last(), Some(&wait.last()), "{pace:?}");
+                assert!(attempts.contains(&wait.usual), "{pace:?}");
+                assert_eq!(attempts.last(), Some(&wait.end()), "{pace:?}");
             }
         }
     }
 
     #[test]
     fn an_attempt_that_outlasts_the_limit_is_not_the_last() {
-        let wait = Wait { since: Nanos(0), usual: Nanos(10), overtime: Nanos::ZERO };
-        assert_eq!(wait.retry(Pace::Round, Nanos(9), Nanos(20)), Some(Nanos(20)));
-        assert_eq!(wait.retry(Pace::Round, Nanos(20), Nanos(30)), None);
+        let (wait, at) = (wait(Nanos::ZERO), Nanos::from_secs);
+        assert_eq!(wait.retry(Pace::Round, at(7), at(20)), Some(at(20)));
+        assert_eq!(wait.retry(Pace::Round, at(20), at(30)), None);
+    }
+
+    #[test]
+    fn the_wait_is_twice_the_longest_time_without_a_break_between_faults() {
+        let faults =
+            [("kill", 0, 300), ("pause", 200, 500), ("kill", 600, 900), ("idle", 900, 9000)];
+        let faults =
+            faults.map(|(kind, from, to)| fault(kind, (from * 1000, to * 1000), &[1], &[]));
+        for (count, seconds) in [(0, 360), (1, 600), (2, 1000), (4, 1000)] {
+            let mut wait = wait(Overtime::LIMIT);
+            wait.outlast(&faults[..count]);
+            assert_eq!(wait.overtime, Nanos::from_secs(seconds));
+        }
     }
 }

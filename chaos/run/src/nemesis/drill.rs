@@ -92,6 +92,12 @@ impl Nemesis {
         self.drill.silenced.clone()
     }
 
+    /// The nodes that the drill has killed or silenced.
+    pub fn drill_victims(&self) -> Vec<NodeId> {
+        let (Drill { alive, others, .. }, nodes) = (&self.drill, self.nodes.iter().copied());
+        nodes.filter(|node| !alive.contains(node) && !others.contains(node)).collect()
+    }
+
     /// Lets those nodes return.
     pub fn end_drill(&mut self, now: Nanos) -> Vec<Order> {
         if std::mem::take(&mut self.drill.silenced).is_empty() {

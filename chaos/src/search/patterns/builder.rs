@@ -167,7 +167,8 @@ impl<'a> Builder<'a> {
                 _ => {}
             }
         }
-        let limit = fixed + bounds.min(LONGEST);
+        // Steps also take time to begin, and faults to be injected.
+        let limit = fixed + bounds.min(LONGEST) + self.reaction;
         draw::with_script(self.workload, seed, self.steps, limit)
     }
 
@@ -252,6 +253,16 @@ impl Builder<'_> {
         let key = self.hot_key();
         self.probe(of, self.reaction, |builder, _| builder.read(&key));
         self.require(Condition::Operations(1), of.clone());
+    }
+
+    /// Waits until these nodes respond again. The cluster may serve without one that hangs.
+    pub(super) fn await_response(&mut self, of: &Selection) {
+        let key = self.hot_key();
+        self.probe(of, self.reaction, |builder, _| PlannedOperation {
+            direct: true,
+            ..builder.read(&key)
+        });
+        self.require(Condition::Responding, of.clone());
     }
 
     /// Writes and reads a key in turn, until the condition holds.

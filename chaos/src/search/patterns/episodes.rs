@@ -8,7 +8,7 @@ use super::{CHURN_CLIENTS, COLD_KEYS, elections, has_cold_keys, replicas};
 use crate::client::padding;
 use crate::faults::NodeSpec;
 use crate::plan::script::{Act, Condition, NodeRef, Selection, except};
-use crate::plan::{Plan, PlannedOperation};
+use crate::plan::{AllowedLoss, Plan, PlannedOperation};
 use crate::search::situation::{Data, Episode, Load, Moment, Victim, Watch};
 use crate::search::state::State;
 use crate::workload::draw;
@@ -24,6 +24,9 @@ const SLOWDOWN: u64 = 12;
 const SOME_WRITES: u64 = 96;
 /// A node without clients may never listen.
 const LONGEST_START: Nanos = Nanos::from_secs(10);
+
+/// In real time, only a run of its own outwaits a longer window of `may_lose`.
+const LONGEST_REAL_WINDOW: Nanos = Nanos::from_secs(5);
 
 const CRASHED: &str = "crashed";
 const VICTIM: &str = "victim";
@@ -50,7 +53,11 @@ pub(in crate::search) fn plan(state: &State, episodes: &[Episode], seed: u64) ->
     }));
     let (role, rng) = (state.faults[first.fault].role, &mut Rng::stream(seed, "episodes"));
     let faults = Faults::sample(&workload, state.world, role, rng);
-    let mut run = Run { builder: Builder::new(&workload, state.world, faults, seed)?, load, data };
+    let window = workload.allowed_loss.and_then(AllowedLoss::window);
+    let window =
+        window.filter(|window| state.world.is_deterministic() || *window <= LONGEST_REAL_WINDOW);
+    let builder = Builder::new(&workload, state.world, faults, seed)?;
+    let mut run = Run { builder, load, data, window };
     for (index, episode) in (0..).zip(episodes) {
         run.builder.mark(&episode.name, index, episodes.len() as u64);
         if episode.situation.data != data {
@@ -75,6 +82,8 @@ struct Run<'a> {
     load: Load,
     /// What the next episode has to store first.
     data: Data,
+    /// That of `may_lose`, if a run can outwait it.
+    window: Option<Nanos>,
 }
 
 impl Run<'_> {
@@ -257,23 +266,39 @@ impl Run<'_> {
         self.builder.end(VICTIM);
     }
 
+    /// Demands service before any crash of its own, because a restart repairs a node that hangs or no longer saves.
     fn check_health(&mut self, episode: &Episode) {
-        let key = self.builder.hot_key();
-        // A store may refuse writes after a disk error, and only a restart shows what it has lost.
-        if is_disk_error(&episode.fault)
-            && episode.victim != Victim::Own
-            && let Some(crash) = &episode.crash
-        {
+        let is_disk_error = is_disk_error(&episode.fault);
+        let crash = episode.crash.as_ref().filter(|_| {
+            episode.victim != Victim::Own
+                && (is_disk_error || (self.window.is_some() && !episode.fault.kills()))
+        });
+        if crash.is_none() || !episode.is_suspect {
+            self.demand_service();
+        }
+        // Only a restart shows whether the node has saved what it acknowledged during the fault, and after it.
+        if let Some(crash) = crash {
             self.builder.await_listening(only(VICTIM));
             let writes = self.builder.lasting_writes(2);
             self.builder.work(writes, all());
+            if let Some(window) = self.window {
+                self.builder.wait(window + DOWNTIME);
+            }
             self.builder.inject(crash, Some(only(VICTIM)), VICTIM);
             self.builder.wait(DOWNTIME);
             self.builder.end(VICTIM);
+            self.demand_service();
         }
+    }
+
+    fn demand_service(&mut self) {
+        let key = self.builder.hot_key();
         self.builder.load(Vec::new(), all());
         self.builder.await_listening(only(VICTIM));
         self.builder.await_service(&all());
+        if self.builder.workload.is_external && self.builder.workload.nodes > 1 {
+            self.builder.await_response(&only(VICTIM));
+        }
         self.builder.read_back(only(VICTIM));
         self.builder.await_with_writes(Condition::Writes(1), &key, &all());
     }

@@ -32,12 +32,19 @@ fn with_only(plan: &Plan, operations: Vec<(usize, PlannedOperation)>) -> Plan {
     Plan { clients, ..plan.clone() }
 }
 
-/// Removes clients and keys, and the choice of the first node.
+/// Removes clients and keys, the choice of the first node, and the repetitions of the baseline.
 pub(super) fn simplify(shrinker: &mut Shrinker<'_>) {
     shrinker.fixpoint(&no_idle_clients);
     shrinker.fixpoint(&merged);
     shrinker.fixpoint(&fewer_keys);
     shrinker.fixpoint(&no_first);
+    shrinker.fixpoint(&no_streak);
+}
+
+fn no_streak(plan: &Plan) -> Vec<Plan> {
+    let mut less = plan.clone();
+    less.baseline.streak = 0;
+    vec![less]
 }
 
 /// Removes the final reads of all keys that no operation names, at once: there may be thousands.

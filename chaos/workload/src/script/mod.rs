@@ -172,7 +172,11 @@ impl Unrolled<'_> {
     fn write(&mut self, f: &str, width: usize) -> Op {
         let key = self.keys[self.written % self.keys.len()].clone();
         self.written += 1;
-        let value = Value::Text(format!("{:0>width$}", format!("s{}", self.written)));
+        let value = Value::Text(match self.workload.target.server {
+            // The default rules of its client read only numbers. No other write has so high a one.
+            Some(_) => format!("9{:0>digits$}", self.written, digits = width.max(8) - 1),
+            None => format!("{:0>width$}", format!("s{}", self.written)),
+        });
         Op { f: f.to_owned(), key, value }
     }
 }

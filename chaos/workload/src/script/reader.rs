@@ -300,15 +300,32 @@ impl Reader<'_> {
     }
 
     fn all(&self, written: &[Spanned<NodeRef>]) -> Result<Vec<NodeRef>, Diagnostic> {
-        written.iter().map(|node| self.node(node)).collect()
+        let mut all = Vec::new();
+        for reference in written {
+            let of_role = match &reference.value {
+                NodeRef::Named(name) if !self.names.contains(name) => self.faults.names.find(name),
+                _ => Vec::new(),
+            };
+            if of_role.is_empty() {
+                all.push(self.node(reference)?);
+            }
+            all.extend(of_role.into_iter().map(|node| NodeRef::Spec(NodeSpec::Node(node))));
+        }
+        Ok(all)
     }
 
     fn node(&self, written: &Spanned<NodeRef>) -> Result<NodeRef, Diagnostic> {
         let checked = match &written.value {
             NodeRef::Spec(spec @ NodeSpec::Node(_)) => spec.check(self.faults.nodes),
             NodeRef::Named(name) if !self.names.contains(name) => {
-                if let [node] = self.faults.names.find(name)[..] {
-                    return Ok(NodeRef::Spec(NodeSpec::Node(node)));
+                match self.faults.names.find(name)[..] {
+                    [] => {}
+                    [node] => return Ok(NodeRef::Spec(NodeSpec::Node(node))),
+                    _ => {
+                        let message =
+                            format!("`{name}` has several nodes: name one, such as `{name}-1`");
+                        return Err(self.document.mistake(written.place, message));
+                    }
                 }
                 let known = self.names.iter().chain(self.faults.names.services());
                 let known: Vec<&str> = known.map(String::as_str).collect();

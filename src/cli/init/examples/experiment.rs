@@ -30,12 +30,19 @@ pub(super) async fn derive(
 ) -> Option<Candidate> {
     session.begin_round();
     for choice in choice::all(&examples.requests) {
+        let ports = choice.write.port.zip(choice.read.port).filter(|(write, read)| write != read);
         let found = match session.begin(choice, may_be_starting).await {
             Some(written) => client(session, &written).await,
             None if may_be_starting && session.is_starting() => break,
             None => None,
         };
-        if let Some(found) = found {
+        if let Some(mut found) = found {
+            found.evidence.extend(ports.map(|(write, read)| {
+                format!(
+                    "the example reads at port {read}, but chaos has moved that read to port {write}, where it writes. To test \
+                     the replication, list both services in `service`, and add `consistency: eventual` if reads may lag"
+                )
+            }));
             return Some(found.and(&session.candidate()));
         }
     }

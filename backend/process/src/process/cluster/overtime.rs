@@ -1,6 +1,5 @@
 //! What a run and its world tell each other: its phase, and whether its overtime goes on. Both are on one thread.
 
-use chaos_plan::plan::Property;
 use chaos_run::driver::{Overdue, RunStatus};
 use std::cell::Cell;
 
@@ -8,21 +7,14 @@ use std::cell::Cell;
 pub struct Overtime {
     /// None during the boot.
     pub status: Cell<Option<RunStatus>>,
-    overdue: Cell<Option<Overdue>>,
+    pub(super) overdue: Cell<Option<Overdue>>,
     is_cancelled: Cell<bool>,
-    /// A property whose violation no wait can change.
-    pub(super) violated: Cell<Option<Property>>,
 }
 
 impl Overtime {
     /// What the run waits for now.
     pub fn overdue(&self) -> Option<Overdue> {
         self.overdue.get()
-    }
-
-    /// Returns what it has waited for until now.
-    pub(super) fn report(&self, overdue: Option<Overdue>) -> Option<Overdue> {
-        self.overdue.replace(overdue)
     }
 
     /// Lets the run end as if it had no overtime.

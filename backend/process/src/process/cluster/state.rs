@@ -2,7 +2,7 @@
 
 use super::commands::Commands;
 use super::context::{Context, Event, Input, News, Source, TICK, Timer};
-use super::faults::{Faults, Restart};
+use super::faults::{Faults, Restart, advance_date};
 use super::lag::Lag;
 use super::nodes::{self, Ended, Exited, Node, Nodes};
 use super::overtime::Overtime;
@@ -11,14 +11,15 @@ use super::surroundings::Surroundings;
 use super::traffic::Traffic;
 use crate::container::Condition;
 use crate::process::launcher::{Launcher, Output, Site};
+use chaos_check::check::final_violation;
 use chaos_node::{Nanos, NodeId, Observation};
 use chaos_plan::diagnostic::Diagnostic;
 use chaos_plan::facts::Payload;
 use chaos_plan::facts::notes::Note;
-use chaos_plan::facts::probe::Stage;
 use chaos_plan::faults::Order;
-use chaos_plan::plan::PlannedFault;
-use chaos_run::driver::{Alarm, Overdue, Pace, Wait};
+use chaos_plan::plan::{Plan, PlannedFault, Property};
+use chaos_property::Execution;
+use chaos_run::driver::{self, Alarm, Command, Driver};
 use std::future::poll_fn;
 use std::io;
 use std::pin::pin;
@@ -95,42 +96,55 @@ impl Cluster {
         self.record(NodeId(1), Note::Diagnostic(diagnostic));
     }
 
-    /// Records whether the run is in overtime.
-    pub(super) fn set_overdue(&mut self, overdue: Option<Overdue>) {
-        let before = self.overtime.report(overdue).map(|it| it.stage);
-        if let Some(Overdue { stage, .. }) = overdue
-            && before != Some(stage)
-        {
-            self.record(NodeId(1), Note::Overdue(stage));
+    /// Tells the world whether the run is in overtime, and ends that if the world has asked for it. Returns whether it has.
+    pub(super) fn share_overtime(&mut self, driver: &mut Driver<'_>) -> bool {
+        if self.overtime.is_cancelled() {
+            driver.end_overtime();
+        }
+        self.overtime.overdue.set(driver.overdue(self.now()));
+        if self.overtime.overdue.get().is_some() {
             self.lag.freeze();
         }
+        self.overtime.is_cancelled()
     }
 
-    /// A stage is still pending after an attempt that began at this time. Waits for the next one, or returns false if
-    /// the time is over.
-    pub(super) async fn retry(
+    /// Executes a command of the driver that concerns no client, timer or fault.
+    pub(super) fn obey(
         &mut self,
-        stage: Stage,
-        mut wait: Wait,
-        pace: Pace,
-        began: Nanos,
-    ) -> Result<bool, String> {
-        let (now, was_cancelled) = (self.now(), self.overtime.is_cancelled());
-        if was_cancelled || self.has_crashed() || (now >= wait.usual && self.is_decided()) {
-            wait = wait.without_overtime();
+        plan: &Plan,
+        driver: &mut Driver<'_>,
+        command: Command,
+    ) -> Result<(), String> {
+        match command {
+            Command::GiveUp(reason) => return Err(reason),
+            Command::Record(node, payload) => self.record(node, *payload),
+            Command::Note(node, note) => self.note(node, note),
+            Command::AdvanceDate(time) => {
+                self.end_backoff();
+                advance_date(&self.context, time)?;
+            }
+            Command::FindViolation => {
+                if let Some(property) = self.final_violation(plan, driver) {
+                    driver.on(self.now(), driver::Event::Violated(property));
+                }
+            }
+            other => unreachable!("the phase of the run executes {other:?}"),
         }
-        let Some(next) = wait.retry(pace, began, now) else { return Ok(false) };
-        self.set_overdue(wait.overdue(stage, now + Nanos(1)));
-        let is_shortened = |cluster: &Cluster| cluster.overtime.is_cancelled() != was_cancelled;
-        self.until(tokio::time::sleep((next - now).into()), is_shortened).await?;
-        Ok(true)
+        Ok(())
     }
 
-    /// Whether a violation is final, so that the run needs no overtime. Records that.
-    pub(super) fn is_decided(&mut self) -> bool {
-        let Some(property) = self.overtime.violated.get() else { return false };
-        self.record(NodeId(1), Note::Decided(property));
-        true
+    /// A property whose violation no wait can change.
+    fn final_violation(&self, plan: &Plan, driver: &Driver<'_>) -> Option<Property> {
+        let recorder = &self.context.recorder;
+        if plan.checks.contains(&Property::INVARIANTS) && self.nodes.have_forbidden_line() {
+            return Some(Property::INVARIANTS);
+        } else if plan.checks.contains(&Property::ASSERTIONS) && recorder.has_failed_assertion {
+            return Some(Property::ASSERTIONS);
+        }
+        final_violation(
+            plan,
+            Execution { trace: recorder.trace().to_vec(), ..driver.so_far()? }.into(),
+        )
     }
 
     /// Waits for one event and handles it. It can be cancelled. An error ends the run.

@@ -1,5 +1,5 @@
 //! `at_most_once`: any message or job may be lost. No message is made up or delivered twice, and of those that
-//! a queue gets after the faults, at least one arrives.
+//! are sent after the faults, several arrive, and at least one in each queue.
 //!
 //! The usual properties decide that, after each message that need not arrive has got an unknown outcome.
 
@@ -28,7 +28,7 @@ pub(crate) fn apply<'a>(
         return Cow::Borrowed(execution);
     }
     let (mut optional, messages) = (BTreeMap::new(), sent(execution));
-    let working = working_queues(&messages);
+    let working = working_queues(plan, &messages);
     for Message { send, follows_faults, has_arrived } in messages {
         // Without a baseline, the drain sends no further messages, so a queue may have lost its only one.
         let works = working.contains(&send.key())
@@ -46,17 +46,17 @@ pub(crate) fn apply<'a>(
     Cow::Owned(execution)
 }
 
-/// Whether each queue that was used after the faults has shown that it works.
-pub fn has_delivered(execution: &Execution) -> bool {
-    let messages = sent(execution);
-    let working = working_queues(&messages);
-    let mut recent = messages.iter().filter(|message| message.follows_faults);
-    !working.is_empty() && recent.all(|message| working.contains(&message.send.key()))
-}
-
-fn working_queues(messages: &[Message<'_>]) -> BTreeSet<Value> {
-    let arrived = messages.iter().filter(|message| message.follows_faults && message.has_arrived);
-    arrived.map(|message| message.send.key()).collect()
+/// None works if fewer messages than a streak have arrived, and more were lost.
+fn working_queues(plan: &Plan, messages: &[Message<'_>]) -> BTreeSet<Value> {
+    let recent = messages.iter().filter(|message| message.follows_faults);
+    let (arrived, lost): (Vec<_>, Vec<_>) = recent.partition(|message| message.has_arrived);
+    let streak = plan.baseline.streak as usize;
+    if arrived.len() < streak
+        && lost.iter().filter(|message| message.send.ok().is_some()).count() > streak
+    {
+        return BTreeSet::new();
+    }
+    arrived.iter().map(|message| message.send.key()).collect()
 }
 
 pub(super) fn excused(execution: &Execution) -> Excused {

@@ -3,8 +3,6 @@
 pub(crate) mod messages;
 pub(crate) mod recent;
 
-pub use messages::has_delivered;
-
 use chaos_plan::diagnostic::Diagnostic;
 use chaos_plan::plan::{AllowedLoss, Plan};
 use chaos_property::Execution;

@@ -9,7 +9,7 @@ use chaos_checker::linearizable::rollback::{self, Crash, Explained};
 use chaos_client::INITIAL_STATE;
 use chaos_consensus::evidence::At;
 use chaos_node::{Nanos, NodeId, Observation};
-use chaos_plan::faults::{Outage, command, disk, idle, kill, outage, power_cut, wipe};
+use chaos_plan::faults::{Outage, command, disk, idle, kill, outage, power_cut, refusal, wipe};
 use chaos_plan::plan::{AllowedLoss, Plan};
 use chaos_property::{Execution, FaultRecord, Operation, Run, Verdict};
 use chaos_text::text::{bare, shortened};
@@ -136,15 +136,26 @@ fn of_store<'a>(plan: &Plan, execution: &'a Execution) -> Vec<&'a FaultRecord> {
     let takes_part = |node: &NodeId| node.0 <= plan.serving() || !silent.contains(node);
     let concerns = |fault: &&FaultRecord| {
         let cuts = fault.cut.iter().any(|(from, to)| takes_part(from) && takes_part(to));
-        fault.kind != idle::KIND.name && (cuts || fault.victims.iter().any(takes_part))
+        fault.kind != idle::KIND.name
+            && (cuts || prolongs(fault) || fault.victims.iter().any(takes_part))
     };
     execution.faults.iter().filter(concerns).collect()
+}
+
+/// Whether it found its node dead or paused already. It then has no victim, but keeps that node so until its own end.
+fn prolongs(fault: &FaultRecord) -> bool {
+    fault.applied.is_none() && outage(fault).is_some() && refusal(fault).is_none()
 }
 
 /// A node cannot flush or replicate while it or its peer is down, paused, cut off or without a disk. So the time of
 /// faults does not count.
 fn start_of(window: Nanos, time: Nanos, faults: &[&FaultRecord]) -> Nanos {
-    let span = |fault: &&FaultRecord| Some((fault.ended.unwrap_or(time), fault.applied?));
+    let span = |fault: &&FaultRecord| {
+        Some((
+            fault.ended.unwrap_or(time),
+            fault.applied.or(prolongs(fault).then_some(fault.attempted))?,
+        ))
+    };
     let mut spans = Vec::from_iter(faults.iter().filter_map(span));
     spans.sort_unstable();
     let (mut time, mut left) = (time, window);

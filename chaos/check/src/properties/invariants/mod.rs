@@ -12,7 +12,7 @@ use chaos_property::{Definition, Evidence, Operation, Run, Verdict};
 use chaos_text::text::shortened;
 use regex_lite::Regex;
 
-pub(super) static PROPERTY: Definition = Definition {
+pub(crate) static PROPERTY: Definition = Definition {
     name: "invariants",
     about: "the invariants of the workload hold",
     demands: "No node may log a line that a `never_logged` pattern matches, and each `check` program must accept the history.",

@@ -7,7 +7,10 @@
 #[cfg(test)]
 mod tests;
 
+pub use crate::stage::Stage;
+
 use crate::facts::{Payload, Recorded, Stamp};
+use crate::plan::Plan;
 use chaos_node::{Nanos, NodeId};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,6 +23,8 @@ pub enum Probe {
     Responds,
     /// The operation of this name succeeds, perhaps after redirects.
     Succeeds(String),
+    /// It succeeds several times in a row.
+    Reliable(String),
     /// Its reads return new writes.
     ShowsWrites,
     /// This number of concurrent reads all succeed.
@@ -27,11 +32,15 @@ pub enum Probe {
     /// The container runs without a restart loop, or is a finished job.
     Runs,
     Port(u16),
+    /// The node listens on any TCP port.
+    Listens,
     /// There is a sample for each process of this program.
     Process(String),
     /// A worker keeps sending.
     Traffic,
     HealthCheck,
+    /// The live nodes agree on one leader.
+    Election,
     Test(String),
     /// The command of the suite as a whole.
     Suite,
@@ -58,9 +67,13 @@ pub enum Outcome {
 }
 
 impl Outcome {
-    /// With the other statuses, a server reports its own failure or that of its backend.
-    pub fn may_be_refusal(status: Option<u16>) -> bool {
-        !matches!(status, Some(500 | 502 | 504))
+    /// That of an error response. With 500, 502 and 504 a server reports its own failure or that of its backend. Any other
+    /// is a refusal, unless it is a declared `redirect`.
+    pub fn of_error(plan: &Plan, reason: &str, status: Option<u16>) -> Outcome {
+        if plan.is_redirect(status) || matches!(status, Some(500 | 502 | 504)) {
+            return Outcome::Fails(reason.to_owned());
+        }
+        Outcome::Refused { reason: reason.to_owned(), status }
     }
 }
 
@@ -98,6 +111,8 @@ pub fn lost<'a>(before: &[Sample], after: &'a [Sample]) -> Vec<&'a Sample> {
         match probe {
             Probe::Responds
             | Probe::Succeeds(_)
+            | Probe::Reliable(_)
+            | Probe::Listens
             | Probe::ShowsWrites
             | Probe::Concurrent(_)
             | Probe::Port(_)
@@ -105,7 +120,7 @@ pub fn lost<'a>(before: &[Sample], after: &'a [Sample]) -> Vec<&'a Sample> {
             // A script may have gone on to its next program.
             Probe::Process(_) => in_cluster && now.processes.get(node) < then.processes.get(node),
             // The boot has required these.
-            Probe::Runs | Probe::HealthCheck => true,
+            Probe::Runs | Probe::HealthCheck | Probe::Election => true,
             // Many tests skip themselves if their service does not respond.
             Probe::Test(_) if *outcome == Outcome::Skipped => at_node,
             // Some runners name only the tests that fail.
@@ -153,36 +168,6 @@ impl<'a> Counts<'a> {
     }
 }
 
-/// What a run waits for after the faults, in this order.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Stage {
-    /// The final reads, and those of the drill. Its only sample is the last request of the run, if that was refused.
-    Reads,
-    /// The final reads again, until they show all writes.
-    Convergence,
-    Operations,
-    /// The submissions or messages that are not done.
-    Drain,
-    Services,
-    Election,
-    Suite,
-}
-
-impl Stage {
-    pub fn awaited(self) -> &'static str {
-        match self {
-            Stage::Reads => "the final reads",
-            Stage::Convergence => "all nodes to have the last writes",
-            Stage::Operations => "operations to succeed again",
-            Stage::Drain => "accepted work to be done",
-            Stage::Services => "services to be healthy",
-            Stage::Election => "the election to end",
-            Stage::Suite => "the suite to pass",
-        }
-    }
-}
-
 /// What a stage has recorded.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Samples {
@@ -198,6 +183,12 @@ pub struct Samples {
 }
 
 impl Samples {
+    /// A record without samples.
+    pub fn new(stage: Stage, began: Nanos, settled: Nanos) -> Samples {
+        let (before, after, unfinished) = Default::default();
+        Samples { stage, began, settled, before, after, unfinished }
+    }
+
     pub fn all(execution: &Recorded) -> impl Iterator<Item = (&Stamp, Samples)> {
         execution.facts.entries.iter().filter_map(|(stamp, payload)| match payload {
             Payload::Samples(samples) => Some((stamp, samples.clone())),
@@ -205,8 +196,9 @@ impl Samples {
         })
     }
 
+    /// The last record of a stage.
     pub fn of(execution: &Recorded, stage: Stage) -> Option<(&Stamp, Samples)> {
-        Samples::all(execution).find(|(_, samples)| samples.stage == stage)
+        Samples::all(execution).filter(|(_, samples)| samples.stage == stage).last()
     }
 
     pub fn lost(&self) -> Vec<&Sample> {

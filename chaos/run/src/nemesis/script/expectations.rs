@@ -33,8 +33,10 @@ impl Script {
                 within(limit, cluster.leader().is_some_and(expected))
             }
             Act::Await { condition, within: limit, optional, .. } => {
-                let needs_load =
-                    matches!(condition, Condition::Operations(_) | Condition::Writes(_));
+                let needs_load = matches!(
+                    condition,
+                    Condition::Operations(_) | Condition::Writes(_) | Condition::Responding
+                );
                 let is_futile = needs_load && self.has_patterns && self.load.is_over();
                 match within(
                     if is_futile { &Nanos::ZERO } else { limit },
@@ -84,6 +86,10 @@ impl Script {
             Condition::Operations(count) => start.operations >= count,
             Condition::Writes(count) => start.writes >= count,
             Condition::Listening => start.nodes.iter().all(|it| start.listening.contains(it)),
+            Condition::Responding => start
+                .nodes
+                .iter()
+                .all(|node| start.responding.contains(node) || !self.responsive.contains(node)),
             Condition::Idle => self.load.is_over(),
         }
     }
@@ -107,6 +113,7 @@ impl Script {
                 silent.retain(|node| !start.listening.contains(node));
                 (format!("{nodes} to listen"), format!("no open port at {}", names(&silent)))
             }
+            Condition::Responding => (format!("a response of {nodes}"), "none".to_owned()),
             Condition::Idle => {
                 ("the operations to finish".to_owned(), "unfinished ones".to_owned())
             }

@@ -86,6 +86,8 @@ pub struct Script {
     /// The operations of the last `submit`.
     batch: Range<usize>,
     acknowledged: BTreeSet<usize>,
+    /// The nodes that have ever responded.
+    responsive: BTreeSet<NodeId>,
     /// The messages and bytes that nodes have sent, if the world counts them.
     sent: Option<Sent>,
     /// The same at the last `count`.
@@ -117,6 +119,7 @@ struct Start {
     operations: u32,
     writes: u32,
     listening: BTreeSet<NodeId>,
+    responding: BTreeSet<NodeId>,
     /// When to check again who listens.
     poll: Nanos,
 }
@@ -152,6 +155,7 @@ impl Script {
             submitted: 0,
             batch: 0..0,
             acknowledged: BTreeSet::new(),
+            responsive: BTreeSet::new(),
             sent: None,
             counted: None,
             origin: Nanos::ZERO,
@@ -226,6 +230,14 @@ impl Script {
     pub fn listens(&mut self, node: NodeId) {
         if let Some(start) = &mut self.start {
             start.listening.insert(node);
+        }
+    }
+
+    /// A node has responded to a request, if only with an error.
+    pub fn responded(&mut self, node: NodeId) {
+        self.responsive.insert(node);
+        if let Some(start) = &mut self.start {
+            start.responding.insert(node);
         }
     }
 
@@ -396,6 +408,7 @@ impl Script {
             operations: 0,
             writes: 0,
             listening: BTreeSet::new(),
+            responding: BTreeSet::new(),
             poll: now,
         };
         if let Some(name) = act.name().filter(|_| !matches!(act, Act::AwaitLeader { .. })) {

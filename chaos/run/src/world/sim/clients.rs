@@ -60,8 +60,11 @@ impl Run<'_> {
             }
             Command::Note(node, note) => self.note(node, note),
             Command::Record(node, payload) => self.record(node, *payload),
-            Command::GiveUp(_) => {
-                unreachable!("a simulated run has no baseline")
+            Command::GiveUp(_)
+            | Command::FindViolation
+            | Command::AdvanceDate(_)
+            | Command::Perform(_) => {
+                unreachable!("a simulated run has no baseline, no overtime and no last tasks")
             }
             Command::Completed { session, kind, note, .. } => {
                 note.into_iter().for_each(|(node, note)| self.note(node, note));

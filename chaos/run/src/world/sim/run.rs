@@ -124,7 +124,6 @@ impl<'a> Run<'a> {
                 can: &|_| true,
                 deduplicates: true,
                 has_slow_reads: false,
-                check_final_reads: chaos_check::check::of_final_reads,
             };
             let mut driver = Driver::new(plan, &booted);
             for Traced { time, node, observation, .. } in &self.trace {

@@ -89,8 +89,7 @@ impl Faults {
                 change_link(&site.arena, faults, order);
             }
             Order::AdvanceDate { fault, by } => {
-                advance_date(context, by)
-                    .map_err(|error| format!("cannot set the date: {error}"))?;
+                advance_date(context, by)?;
                 self.outcomes.entry(fault).or_default().push(Ok("the date stays".to_owned()));
             }
             Order::Idle { fault, node, time } => {
@@ -244,10 +243,13 @@ fn restore_links(arena: &Arena, faults: &[PlannedFault], fault: usize) {
     }
 }
 
-fn advance_date(context: &Context, by: Nanos) -> nix::Result<()> {
+pub fn advance_date(context: &Context, by: Nanos) -> Result<(), String> {
     assert!(context.site.world.is_deterministic(), "only the guest's date may be set");
-    let date = Duration::from(clock_gettime(ClockId::CLOCK_REALTIME)?) + by.into();
-    clock_settime(ClockId::CLOCK_REALTIME, date.into())
+    let set =
+        |now| clock_settime(ClockId::CLOCK_REALTIME, (Duration::from(now) + by.into()).into());
+    clock_gettime(ClockId::CLOCK_REALTIME)
+        .and_then(set)
+        .map_err(|error| format!("cannot set the date: {error}"))
 }
 
 /// A machine without power sends nothing, not even a FIN or an RST, and forgets its connections. For a node without

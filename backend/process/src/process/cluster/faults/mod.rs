@@ -6,7 +6,7 @@ mod effects;
 mod inject;
 mod points;
 
-pub(super) use inject::Restart;
+pub(super) use inject::{Restart, advance_date};
 pub(super) use points::watch_points;
 
 use super::context::{Context, News, Timer};

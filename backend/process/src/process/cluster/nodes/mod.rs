@@ -14,7 +14,7 @@ mod shutdown;
 
 pub(super) use disk::{Disk, describe_power_cut};
 pub(super) use lifecycle::{Exited, check_exit, launch};
-pub(super) use node::{Ended, Hold, Node, log_end};
+pub(super) use node::{Ended, Hold, Node};
 pub(super) use service::{STEADY, Service};
 
 use super::context::{Context, News};

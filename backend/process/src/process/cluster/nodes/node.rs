@@ -301,11 +301,17 @@ impl Node {
         Signalled::Dead
     }
 
+    /// Counts a crash that it has only logged so far.
+    pub fn take_logged_crash(&mut self) {
+        self.crashed = self.crashed.take().or(self.scanner.take());
+    }
+
     pub(super) fn end(&mut self, now: Nanos) -> Ended {
         self.kill(now, false);
+        self.take_logged_crash();
         let record = NodeRecord {
             starts: self.starts,
-            crashed: self.crashed.take().or(self.scanner.take()),
+            crashed: self.crashed.take(),
             stderr: self.output.end(usize::MAX),
         };
         Ended { record, log_times: self.output.times.take().unwrap_or_default(), cpu: self.cpu }
@@ -435,7 +441,7 @@ impl Node {
 
 /// The end of a node's log, for a sentence about the node: the last line that names an error, if it
 /// is near the end.
-pub fn log_end(last_words: &str) -> String {
+fn log_end(last_words: &str) -> String {
     const NEAR: usize = 40;
     let mut lines = last_words.lines().rev().take(NEAR);
     let error = lines.find(|line| ["rror: ", "xception: "].iter().any(|word| line.contains(word)));

@@ -3,16 +3,17 @@
 use super::boot_faults::{self, is_disturbed};
 use super::probe::{ProbeWrites, Prober, Served};
 use super::transport::Transport;
-use super::{election, setup, slow_start, startup, suite, suspects, template};
+use super::{setup, slow_start, startup, suite, suspects, template};
 use crate::process::Arena;
 use crate::process::cluster::context::TICK;
-use crate::process::cluster::nodes::{Disk, Node, log_end};
+use crate::process::cluster::nodes::{Disk, Node};
 use crate::process::cluster::state::Cluster;
 use crate::process::launcher::{ClientFailures, Group, Launcher, Site, Symptoms};
 use crate::process::sockets::listeners;
 use chaos_node::{Nanos, NodeId};
 use chaos_plan::crash_reports::{Report, STILL_RUNNING};
 use chaos_plan::diagnostic::Diagnostic;
+use chaos_plan::facts::probe::{Probe, Sample, Samples, Stage};
 use chaos_plan::plan::ClusterSpec;
 use chaos_run::world::WorldKind;
 use std::cell::{Cell, RefCell};
@@ -50,6 +51,27 @@ pub fn prepare(
 
 /// None if the cluster does not serve and that is its own failure. The error says why nothing can be tested.
 pub async fn boot(cluster: &mut Cluster) -> Result<Option<Served>, String> {
+    let booted = start_all(cluster).await;
+    if booted.is_err() {
+        record_exits(cluster);
+    }
+    booted
+}
+
+/// Records which nodes have exited during a boot that failed, and which listen. Other boots decide whether that is a crash.
+fn record_exits(cluster: &mut Cluster) {
+    let mut samples = Samples::new(Stage::Boot, Nanos::ZERO, cluster.now());
+    for node in cluster.nodes.iter() {
+        if let Some(crash) = node.crashed() {
+            samples.after.push(Sample::new(Probe::Runs, node.id, Err(crash.status.clone())));
+        } else if template::listens(node) {
+            samples.after.push(Sample::new(Probe::Listens, node.id, Ok(())));
+        }
+    }
+    cluster.record(NodeId(1), samples);
+}
+
+async fn start_all(cluster: &mut Cluster) -> Result<Option<Served>, String> {
     let (site, launcher) = (cluster.context.site.clone(), cluster.context.launcher.clone());
     cluster
         .start_surroundings()
@@ -72,13 +94,9 @@ pub async fn boot(cluster: &mut Cluster) -> Result<Option<Served>, String> {
                 since = cluster.now();
             }
             Ok(()) => {}
-            Err(_) if is_disturbed(cluster) => return Ok(None),
+            Err(_) if is_disturbed(cluster) => {}
             Err(reason) => {
                 suspects::report(cluster);
-                // Nothing was tested, so this is no crash. Nor is the exit of other nodes, which may follow.
-                if cluster.has_crashed() {
-                    cluster.end_nodes();
-                }
                 return Err(reason);
             }
         }
@@ -160,7 +178,7 @@ pub async fn probe(
     };
     if is_first
         && matches!(probed, Some(Ok(_)))
-        && let Err(why) = election::first_leader(cluster).await?
+        && let Err(why) = first_leader(cluster).await?
     {
         probed = Some(Err(why));
     }
@@ -169,7 +187,11 @@ pub async fn probe(
     transport.malformed.take().into_iter().for_each(|reason| cluster.inconclusive(reason));
     let served = match probed {
         Some(Ok(served)) => served,
-        _ if is_disturbed(cluster) => return Ok(None),
+        _ if is_disturbed(cluster) && cluster.has_crashed() => return Ok(None),
+        _ if is_disturbed(cluster) => {
+            let (sessions, writes) = (cluster.context.site.spec.sessions, ProbeWrites::default());
+            Served { sessions, read_time: Nanos::ZERO, writes, is_pending: true }
+        }
         Some(Err(why)) if is_locked_out => {
             cluster.diagnose(Diagnostic::Unauthorized);
             return Err(format!("the client is not authorized: {why}"));
@@ -190,6 +212,29 @@ pub async fn probe(
     };
     settle(cluster)?;
     Ok(Some(served))
+}
+
+/// Waits for the first leader, so that a wrong rule is not taken for a bug. The inner error says why there is none.
+async fn first_leader(cluster: &mut Cluster) -> Result<Result<(), String>, String> {
+    let site = cluster.context.site.clone();
+    let Some(server) = &site.spec.target.server else { return Ok(Ok(())) };
+    if !server.is_election() && !server.reports_step_downs() {
+        return Ok(Ok(()));
+    }
+    let is_decided = |cluster: &Cluster| {
+        cluster.has_crashed()
+            || cluster.nodes.election.as_ref().is_none_or(|it| it.observer.has_leader())
+    };
+    cluster.until(sleep(server.patience.into()), is_decided).await?;
+    slow_start::wait(cluster, is_decided).await?;
+    Ok(match &cluster.nodes.election {
+        Some(election) if !election.observer.has_leader() => {
+            let why = election.observer.wrong_names().or(election.last_status.clone());
+            let why = why.unwrap_or_else(|| election.rules.why_no_leader());
+            Err(format!("no node reported that it leads: {why}"))
+        }
+        _ => Ok(()),
+    })
 }
 
 /// Watches a client program during the probe. Its exits count once all nodes listen, since it may need their files.
@@ -304,17 +349,15 @@ fn not_serving(
         reason += &slow_start::advice(cluster);
     }
     suspects::report(cluster);
-    let ends = site.spec.node_ids().zip(cluster.end_nodes());
+    cluster.nodes.iter_mut().for_each(Node::take_logged_crash);
     let mut crashes =
-        ends.filter_map(|(node, end)| Some((node, end.record.crashed?, end.record.stderr)));
+        cluster.nodes.iter().filter_map(|node| Some((node.id, node.crashed()?, node.log_end())));
     Some(match crashes.next() {
         Some((node, crash, _)) if crash.status == STILL_RUNNING => {
             let report = Report::all(&crash.last_words).next().map(|report| report.headline());
             format!("{node} crashed before the cluster served: {}", report.unwrap_or_default())
         }
-        Some((node, _, log)) => {
-            format!("{node} ended before the cluster served{}", log_end(log.trim_end()))
-        }
+        Some((node, _, log)) => format!("{node} ended before the cluster served{log}"),
         None if !has_served
             && site
                 .spec

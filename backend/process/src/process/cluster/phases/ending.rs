@@ -2,57 +2,69 @@
 
 use super::checkpoints::Host;
 use super::main_driver::{self, MainDriver};
-use super::{election, health, suite, template};
+use super::sampler::Sampler;
+use super::template;
 use crate::process::cluster::nodes::Node;
 use crate::process::cluster::state::Cluster;
 use crate::process::cluster::traffic;
 use crate::process::{Recording, View, line_buffering};
 use chaos_node::NodeId;
 use chaos_plan::diagnostic::Diagnostic;
-use chaos_plan::facts::Recorded;
-use chaos_plan::facts::probe::Stage;
+use chaos_plan::facts::{Payload, Recorded};
 use chaos_plan::plan::Plan;
 use chaos_property::{Execution, Phases};
-use chaos_run::driver::{Driver, RunStatus, Task};
+use chaos_run::driver::{Command, Driver, Event, RunStatus, Task};
+use tokio::time::sleep;
 
-/// `listening` is the number of listeners before the faults.
+/// Performs the driver's last tasks.
 pub(super) async fn last_tasks(
     cluster: &mut Cluster,
     plan: &Plan,
-    tasks: Vec<Task>,
-    listening: usize,
+    driver: &mut Driver<'_>,
+    mut sampler: Sampler,
     mut main_drivers: Vec<MainDriver>,
     mut host: Option<&mut dyn Host>,
 ) -> Result<(), String> {
-    for task in tasks {
-        cluster.set_overdue(None);
-        cluster.end_backoff();
-        let status = match task {
-            Task::AwaitHealth(_) => RunStatus::Awaiting(Stage::Services),
-            Task::AwaitElection(_) => RunStatus::Awaiting(Stage::Election),
-            Task::Suite(_) => RunStatus::Awaiting(Stage::Suite),
-            Task::Interrupt | Task::Run(_) => RunStatus::Commands,
+    driver.begin_ending(cluster.now());
+    let mut last_task = None;
+    while let Some(command) = driver.command() {
+        let was_cancelled = cluster.share_overtime(driver);
+        let event = match command {
+            Command::Perform(task) => {
+                if last_task.replace(task) != Some(task) {
+                    begin(cluster, plan, driver.status(), &mut host);
+                }
+                let mut reading = None;
+                match task {
+                    Task::Interrupt => template::interrupt(cluster).await?,
+                    Task::Sample(stage) => reading = sampler.sample(cluster, plan, stage).await?,
+                    Task::Run(kind) => {
+                        main_driver::finish(cluster, plan, std::mem::take(&mut main_drivers))
+                            .await?;
+                        main_driver::run_ending(cluster, plan, kind).await?;
+                    }
+                }
+                Event::Performed(reading)
+            }
+            Command::Wake { at, alarm } => {
+                let is_shortened =
+                    |cluster: &Cluster| cluster.overtime.is_cancelled() != was_cancelled;
+                cluster.until(sleep(at.saturating_sub(cluster.now()).into()), is_shortened).await?;
+                Event::Alarm(alarm)
+            }
+            other => {
+                if let Command::Record(_, payload) = &other
+                    && let Payload::Samples(samples) = &**payload
+                {
+                    sampler.note(cluster, plan, samples);
+                }
+                cluster.obey(plan, driver, other)?;
+                continue;
+            }
         };
-        if status != RunStatus::Commands || plan.template.is_some() {
-            cluster.overtime.status.set(Some(status));
-            if let Some(host) = &mut host {
-                host.show(status);
-            }
-        }
-        match task {
-            Task::Interrupt => template::interrupt(cluster).await?,
-            Task::AwaitHealth(deadline) => {
-                health::recover(cluster, deadline).await?;
-                template::await_listeners(cluster, listening, deadline).await?;
-            }
-            Task::AwaitElection(deadline) => election::settle(cluster, plan, deadline).await?,
-            Task::Run(kind) => {
-                main_driver::finish(cluster, plan, std::mem::take(&mut main_drivers)).await?;
-                main_driver::run_ending(cluster, plan, kind).await?;
-            }
-            Task::Suite(deadline) => suite::repeat(cluster, plan, deadline).await?,
-        }
+        driver.on(cluster.now(), event);
     }
+    cluster.share_overtime(driver);
     main_driver::await_checks(cluster, plan).await?;
     for node in (1..=plan.nodes).map(NodeId) {
         cluster.traffic.conclude(&mut cluster.context, &cluster.nodes, node);
@@ -77,7 +89,17 @@ pub(super) async fn last_tasks(
     Ok(())
 }
 
-/// The pattern `ready` fails loudly if its line does not arrive.
+fn begin(cluster: &mut Cluster, plan: &Plan, status: RunStatus, host: &mut Option<&mut dyn Host>) {
+    cluster.end_backoff();
+    if status != RunStatus::Commands || plan.template.is_some() {
+        cluster.overtime.status.set(Some(status));
+        if let Some(host) = host {
+            host.show(status);
+        }
+    }
+}
+
+/// Warns of a program that buffers the lines which a check reads. A missing line for `ready` already fails the boot.
 fn report_buffers(cluster: &mut Cluster) {
     let spec = &cluster.context.site.spec;
     if let Some(server) = &spec.target.server

@@ -29,7 +29,7 @@ const ACCOUNT_DELAY: Nanos = Nanos::from_secs(5);
 /// Further elements count down from here. Those of clients count up from 1.
 const SPARE_ELEMENTS: u32 = 1_000_000;
 
-/// A cluster that serves.
+/// A cluster whose boot is over.
 #[derive(Clone, Copy, Debug)]
 pub struct Served {
     /// With timeouts that suit it.
@@ -37,6 +37,8 @@ pub struct Served {
     /// How long a read takes without faults, if that was measured.
     pub read_time: Nanos,
     pub writes: ProbeWrites,
+    /// Whether a fault has hit the boot, and the driver must still wait for the first response.
+    pub is_pending: bool,
 }
 
 /// What the second probe of an exact run must know about the writes of the first.
@@ -149,7 +151,7 @@ impl<'a> Prober<'a> {
             let ProbeWrites { latency, submit_timeout, .. } = self.writes;
             self.sessions.timeouts = timeouts(submit_timeout.max(read_time.max(latency) * MARGIN));
         }
-        Ok(Served { sessions: self.sessions, read_time, writes: self.writes })
+        Ok(Served { sessions: self.sessions, read_time, writes: self.writes, is_pending: false })
     }
 
     /// Reads the first key. Returns how long the response took.

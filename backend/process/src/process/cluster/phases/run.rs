@@ -2,9 +2,10 @@
 
 use super::checkpoints::{self, Change, Host};
 use super::probe::{Prober, Served};
+use super::sampler::Sampler;
 use super::suspects;
 use super::transport::Transport;
-use super::{decided, ending, main_driver, suite, template};
+use super::{ending, main_driver, suite, template};
 use crate::process::cluster::context::{Context, News, Timer};
 use crate::process::cluster::faults::watch_points;
 use crate::process::cluster::state::Cluster;
@@ -13,13 +14,10 @@ use chaos_client::Attempt;
 use chaos_node::{Nanos, NodeId, Reply, Request, Value};
 use chaos_plan::diagnostic::Diagnostic;
 use chaos_plan::facts::notes::{Exchange, Note};
-use chaos_plan::facts::probe::{Sample, Samples, Stage};
 use chaos_plan::faults::Fault;
-use chaos_plan::plan::template::Template;
 use chaos_plan::plan::{Plan, PlannedFault, Property};
-use chaos_run::driver::{Alarm, Booted, Command, Driver, Event, RunStatus, Task};
+use chaos_run::driver::{Alarm, Booted, Command, Driver, Event, RunStatus};
 use chaos_text::secrets::hidden;
-use std::collections::BTreeSet;
 use std::io;
 use tokio::task::JoinSet;
 
@@ -38,16 +36,11 @@ struct Run<'a, 'p> {
     has_ended: bool,
     has_client_failed: bool,
     has_injected: bool,
-    /// When a run in overtime next checks whether it must still wait.
-    next_look: Nanos,
     /// When a run in real time next reports its phase.
     next_status: Nanos,
     /// How often the program of the reader has hung in a row.
     hangs: u32,
     last_success: Nanos,
-    /// That of the last attempt which did not time out, and the time of the first in that series.
-    refusal: Option<Sample>,
-    first_refusal: Nanos,
     /// Why the program of the reader keeps failing although all nodes listen. The cluster is then not to blame.
     broken_reader: Option<(Diagnostic, String)>,
 }
@@ -85,9 +78,7 @@ pub async fn run<'p>(
     driver: &mut Option<Driver<'p>>,
 ) -> Result<(), String> {
     check_read_time(plan, &served)?;
-    let has_ending = plan.template.as_ref().is_some_and(Template::has_ending);
-    let listening =
-        if has_ending && !plan.target.has_containers() { template::listening(cluster) } else { 0 };
+    let sampler = Sampler::new(cluster, plan);
     let main_drivers = main_driver::begin(cluster, plan).await?;
     suite::start_early(cluster, plan).await?;
     if plan.target.server.is_some() {
@@ -109,7 +100,6 @@ pub async fn run<'p>(
         can: &|f| launcher.software().can(f),
         deduplicates: habits.deduplicates,
         has_slow_reads: !habits.is_light,
-        check_final_reads: chaos_check::check::of_final_reads,
     };
     let driver = driver.insert(Driver::new(plan, &booted));
     driver.await_orders();
@@ -131,27 +121,15 @@ pub async fn run<'p>(
         has_ended: false,
         has_client_failed: false,
         has_injected: false,
-        next_look: Nanos::ZERO,
         next_status: Nanos::ZERO,
         hangs: 0,
         last_success: Nanos::ZERO,
-        refusal: None,
-        first_refusal: Nanos::ZERO,
         broken_reader: None,
     }
-    .drive()
+    .drive(served.is_pending)
     .await?;
     suspects::report_if_down(cluster, driver, last_success);
-    let tasks = driver.last_tasks();
-    // With a deadline, these have no overtime. A last command needs a cluster that has had its whole time.
-    let waits = |task: &Task| matches!(task, Task::AwaitHealth(_) | Task::AwaitElection(_));
-    if !plan.has_deadline()
-        && !has_ending
-        && (tasks.iter().any(waits) || plan.checks.contains(&Property::SUITE))
-    {
-        decided::look_for_violation(cluster, plan, driver);
-    }
-    ending::last_tasks(cluster, plan, tasks, listening, main_drivers, host).await
+    ending::last_tasks(cluster, plan, driver, sampler, main_drivers, host).await
 }
 
 fn check_read_time(plan: &Plan, served: &Served) -> Result<(), String> {
@@ -217,8 +195,11 @@ async fn connect(
 
 impl Run<'_, '_> {
     /// Returns the time of the last success of a client.
-    async fn drive(mut self) -> Result<Nanos, String> {
-        self.record_baseline().await?;
+    async fn drive(mut self, is_pending: bool) -> Result<Nanos, String> {
+        self.record_baseline(is_pending).await?;
+        if !self.driver.is_idle() {
+            return Ok(self.last_success);
+        }
         let Cluster { context, nodes, lag, .. } = self.cluster;
         lag.reset(context, nodes);
         watch_points(context, nodes)
@@ -226,18 +207,6 @@ impl Run<'_, '_> {
         let ready = self.cluster.now();
         self.driver.start(ready);
         while self.checkpoint(ready)? && self.work().await? == Pause::Checkpoint {}
-        if let Some(refusal) = self.refusal.take() {
-            let node = refusal.node;
-            let samples = Samples {
-                stage: Stage::Reads,
-                began: self.first_refusal,
-                settled: self.first_refusal,
-                before: Vec::new(),
-                after: vec![refusal],
-                unfinished: BTreeSet::new(),
-            };
-            self.cluster.record(node, samples);
-        }
         if self.hangs > 0 {
             self.cluster.record(NodeId(1), Note::ClientHung(self.hangs));
         }
@@ -247,11 +216,14 @@ impl Run<'_, '_> {
         })
     }
 
-    async fn record_baseline(&mut self) -> Result<(), String> {
+    async fn record_baseline(&mut self, is_pending: bool) -> Result<(), String> {
         self.pass_news()?;
-        self.driver.record_baseline(self.cluster.now());
+        match is_pending {
+            true => self.driver.await_first_service(self.cluster.now()),
+            false => self.driver.record_baseline(self.cluster.now()),
+        }
         self.work().await?;
-        // The faults would break them, and the final reads would find out.
+        // Close the connections of the baseline. A fault would break them, which would fail the first final reads.
         let connected = self.transports.iter_mut().flatten().filter(|it| it.program.is_none());
         connected.for_each(|transport| transport.disconnect());
         Ok(())
@@ -262,17 +234,8 @@ impl Run<'_, '_> {
             self.pass_news()?;
             self.poll_driver()?;
             self.export_history()?;
-            if self.cluster.overtime.is_cancelled() {
-                self.driver.end_overtime();
-            }
+            self.cluster.share_overtime(self.driver);
             let now = self.cluster.now();
-            let mut overdue = self.driver.overdue(now);
-            if overdue.is_some() && now >= self.next_look {
-                self.next_look = now * 2;
-                decided::end_needless_wait(self.cluster, self.plan, self.driver);
-                overdue = self.driver.overdue(now);
-            }
-            self.cluster.set_overdue(overdue);
             self.show_status(now);
             if self.driver.is_idle() || self.is_over(now) {
                 return Ok(Pause::Done);
@@ -288,20 +251,14 @@ impl Run<'_, '_> {
                     let (client, mut transport, mut attempt) =
                         ended.map_err(|error| format!("a client failed: {error}"))?;
                     if attempt.is_some() && self.is_truncated(&transport) {
-                        (transport.status, transport.refusal) = (None, None);
+                        transport.status = None;
                         attempt = Some(Attempt::Broken { sent: true, why: Some(TRUNCATED.to_owned()) });
                     }
                     transport.malformed.take().into_iter().for_each(|reason| self.cluster.inconclusive(reason));
                     self.note_client_failure(&transport);
                     self.watch_reader(client, &transport);
-                    if !matches!(attempt, None | Some(Attempt::Elapsed | Attempt::Unsent)) {
-                        if self.refusal.is_none() && transport.refusal.is_some() {
-                            self.first_refusal = self.cluster.now();
-                        }
-                        self.refusal = transport.refusal.take();
-                    }
                     if let Some(status) = transport.status.take() {
-                        self.pass(Event::Status { client, status })?;
+                        self.pass(Event::Status(status))?;
                     }
                     if let Some(node) = transport.served_by.take() {
                         self.pass(Event::ServedBy { client, node })?;
@@ -530,18 +487,13 @@ impl Run<'_, '_> {
                     }
                     continue;
                 }
-                Command::GiveUp(reason) => return Err(reason),
-                Command::Record(node, payload) => {
-                    self.cluster.record(node, *payload);
-                    continue;
-                }
-                Command::Note(node, note) => {
-                    self.cluster.note(node, note);
-                    continue;
-                }
                 Command::Completed { client, event, note, .. } => {
                     self.note_exchange(client, event);
                     note.into_iter().for_each(|(node, note)| self.cluster.note(node, note));
+                    continue;
+                }
+                other => {
+                    self.cluster.obey(self.plan, self.driver, other)?;
                     continue;
                 }
             };

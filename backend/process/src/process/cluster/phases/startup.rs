@@ -52,8 +52,6 @@ fn start_more(cluster: &mut Cluster) -> Result<bool, String> {
     if let Some(node) = cluster.nodes.iter().find(|node| node.crashed().is_some()) {
         let reason = format!("{} did not start: {}", node.id, exit(node));
         super::suspects::report(cluster);
-        // Nothing was tested, so this is no crash.
-        cluster.end_nodes();
         return Err(reason);
     }
     let (now, timeout) = (cluster.now(), cluster.context.launcher.software().habits().boot_timeout);

@@ -1,7 +1,4 @@
-//! Runs the project's own tests twice before the faults, and again after them.
-//!
-//! After the faults it is repeated until it passes or the time to recover is over, and at least once, because pools find
-//! their broken connections only by using them.
+//! Runs the project's own tests twice before the faults, and samples them after the faults.
 
 use super::template;
 use crate::process::cluster::commands::{Finished, SuiteBaseline};
@@ -9,10 +6,9 @@ use crate::process::cluster::state::Cluster;
 use chaos_node::{Nanos, NodeId, Rng};
 use chaos_plan::diagnostic::Diagnostic;
 use chaos_plan::facts::notes::{CommandResult, Note, SuiteFailure, SuiteResult, TestOutcome};
-use chaos_plan::facts::probe::{Outcome, Probe, Sample, Samples, Stage};
+use chaos_plan::facts::probe::{Outcome, Probe, Sample, Samples};
 use chaos_plan::plan::Plan;
 use chaos_plan::plan::template::{CommandKind, TestCommand};
-use chaos_run::driver::{Pace, Wait};
 use std::collections::{BTreeMap, BTreeSet};
 use tokio::time::sleep;
 
@@ -64,39 +60,32 @@ pub(super) async fn start_early(cluster: &mut Cluster, plan: &Plan) -> Result<()
     cluster.until(sleep(lead.into()), |_| false).await.map(drop)
 }
 
-pub(super) async fn repeat(cluster: &mut Cluster, plan: &Plan, wait: Wait) -> Result<(), String> {
-    let Some(template) = &plan.template else { return Ok(()) };
-    let Some(command) = template.of_kind(CommandKind::Suite) else { return Ok(()) };
-    let node = command.node.unwrap_or(NodeId(1));
-    let (began, mut is_first) = (cluster.now(), true);
-    // That crash is the finding.
-    while command.node.is_none_or(|node| !cluster.node(node).is_over()) {
-        let has_crashed = cluster.has_crashed();
-        let (started, connected) = (cluster.now(), connections(cluster, command));
-        let finished = template::execute(cluster, command, &template.env).await?;
-        let (before, after) = (required(baseline(cluster), node), sampled(&finished, node));
-        let samples = Samples {
-            stage: Stage::Suite,
-            began,
-            settled: started,
-            before,
-            after,
-            unfinished: BTreeSet::new(),
-        };
-        let has_passed = samples.lost().is_empty();
-        if has_passed && connected.is_some() && connected == connections(cluster, command) {
-            cluster.diagnose(Diagnostic::SuiteUnconnected);
-        }
-        let counted = if std::mem::take(&mut is_first) { Nanos::ZERO } else { started };
-        if has_passed
-            || has_crashed
-            || !cluster.retry(Stage::Suite, wait, Pace::Round, counted).await?
-        {
-            note(cluster, node, finished, samples);
-            break;
-        }
+/// Executes the suite once. None if its container has crashed, which is the finding.
+pub(super) async fn sample(
+    cluster: &mut Cluster,
+    plan: &Plan,
+    samples: &mut Samples,
+) -> Result<Option<Finished>, String> {
+    let Some((template, command)) = plan.template.as_ref().zip(command(plan)) else {
+        return Ok(None);
+    };
+    if command.node.is_some_and(|node| cluster.node(node).is_over()) {
+        return Ok(None);
     }
-    Ok(())
+    let (node, connected) = (command.node.unwrap_or(NodeId(1)), connections(cluster, command));
+    let finished = template::execute(cluster, command, &template.env).await?;
+    (samples.before, samples.after) = (required(baseline(cluster), node), sampled(&finished, node));
+    if samples.lost().is_empty()
+        && connected.is_some()
+        && connected == connections(cluster, command)
+    {
+        cluster.diagnose(Diagnostic::SuiteUnconnected);
+    }
+    Ok(Some(finished))
+}
+
+fn command(plan: &Plan) -> Option<&TestCommand> {
+    plan.template.as_ref()?.of_kind(CommandKind::Suite)
 }
 
 fn baseline(cluster: &Cluster) -> &SuiteBaseline {
@@ -104,7 +93,8 @@ fn baseline(cluster: &Cluster) -> &SuiteBaseline {
 }
 
 /// Records the last execution.
-fn note(cluster: &mut Cluster, node: NodeId, finished: Finished, samples: Samples) {
+pub(super) fn note(cluster: &mut Cluster, plan: &Plan, finished: Finished, samples: &Samples) {
+    let node = command(plan).and_then(|command| command.node).unwrap_or(NodeId(1));
     let SuiteBaseline { passed, excluded, .. } = baseline(cluster);
     let (required, excluded) = (passed.len().max(1) as u64, excluded.clone());
     if finished.is_unreported {
@@ -119,7 +109,6 @@ fn note(cluster: &mut Cluster, node: NodeId, finished: Finished, samples: Sample
         output: finished.output,
     });
     cluster.record(node, Note::Suite(SuiteResult { required, excluded, failure }));
-    cluster.record(node, samples);
 }
 
 /// How many connections have led to the nodes. Those of a suite inside a service are not seen.

@@ -20,8 +20,7 @@ pub(super) fn report(cluster: &mut Cluster) {
 /// An error from before the last success has not kept the cluster from serving.
 fn report_since(cluster: &mut Cluster, last_success: Nanos) {
     let target = &cluster.context.site.spec.target;
-    // Nodes that chaos has ended show nothing.
-    if target.server.is_none() || cluster.nodes.iter().all(Node::is_killed) {
+    if target.server.is_none() {
         return;
     }
     let names = target.names();

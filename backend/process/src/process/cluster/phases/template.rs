@@ -8,10 +8,8 @@ use crate::process::cluster::state::Cluster;
 use crate::process::sockets::listeners;
 use chaos_node::{Nanos, NodeId};
 use chaos_plan::facts::notes::{CommandEnd, CommandResult, Note};
-use chaos_plan::facts::probe::Stage;
 use chaos_plan::plan::Plan;
 use chaos_plan::plan::template::{CommandKind, TestCommand};
-use chaos_run::driver::{Pace, Wait};
 use std::collections::BTreeMap;
 use std::future::pending;
 use tokio::time::sleep;
@@ -65,12 +63,10 @@ pub(super) async fn await_setup(cluster: &mut Cluster, since: Nanos) -> Result<(
     Ok(())
 }
 
-/// Ends the boot if a node has exited. Nothing was tested, so that is no crash.
-pub(super) fn exited_early(cluster: &mut Cluster) -> Option<String> {
+/// The reason to end the boot, if a node has exited.
+pub(super) fn exited_early(cluster: &Cluster) -> Option<String> {
     let node = cluster.nodes.iter().find(|node| node.crashed().is_some())?;
-    let reason = format!("{} exited before the setup was complete{}", node.id, node.log_end());
-    cluster.end_nodes();
-    Some(reason)
+    Some(format!("{} exited before the setup was complete{}", node.id, node.log_end()))
 }
 
 /// The number of nodes that listen on a port.
@@ -80,18 +76,6 @@ pub(super) fn listening(cluster: &Cluster) -> usize {
 
 pub(super) fn listens(node: &Node) -> bool {
     node.leaders().iter().any(|pid| !listeners(*pid).is_empty())
-}
-
-/// Waits until so many nodes listen again, or the time is over.
-pub(super) async fn await_listeners(
-    cluster: &mut Cluster,
-    count: usize,
-    wait: Wait,
-) -> Result<(), String> {
-    while listening(cluster) < count
-        && cluster.retry(Stage::Services, wait, Pace::Poll, cluster.now()).await?
-    {}
-    Ok(())
 }
 
 /// Runs the plan's command of this kind, if it has one. Later commands would fail without it, so the run ends if it has no result.

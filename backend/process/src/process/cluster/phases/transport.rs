@@ -5,7 +5,6 @@ use chaos_backend_events::before;
 use chaos_client::Attempt;
 use chaos_client::padding::Padding;
 use chaos_node::{Nanos, NodeId, Reply, Request, is_removal};
-use chaos_plan::facts::probe::{Outcome, Probe, Sample};
 use chaos_system::{Malformed, Refused};
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -39,7 +38,6 @@ pub(super) struct Transport {
     pub(super) served_by: Option<NodeId>,
     /// The [changes](crate::process::cluster::nodes::Nodes::changes) of nodes before the last attempt.
     pub(super) node_changes: u64,
-    pub(super) refusal: Option<Sample>,
     /// The last node that got a request, with the [transcript](chaos_system::Client::transcript).
     pub(super) transcript: Option<(NodeId, (String, Option<String>))>,
 }
@@ -61,7 +59,6 @@ impl Transport {
             may_be_truncated: false,
             served_by: None,
             node_changes: 0,
-            refusal: None,
         }
     }
 
@@ -126,7 +123,7 @@ impl Transport {
         until: Nanos,
     ) -> Attempt {
         let (site, launcher) = (self.site.clone(), self.launcher.clone());
-        (self.refusal, self.may_be_truncated, self.served_by) = (None, false, None);
+        (self.may_be_truncated, self.served_by) = (false, None);
         let limit = Instant::now() + Duration::from(until.saturating_sub(site.arena.now()));
         let key = if self.program.is_some() { ALL_NODES } else { node.0.into() };
         let mut link = match self.links[key].take() {
@@ -174,23 +171,12 @@ impl Transport {
         }
         self.transcript = link.transcript().map(|transcript| (node, transcript));
         self.links[key] = keeps.then_some(link);
-        let attempt = match (attempt, &self.transcript) {
+        match (attempt, &self.transcript) {
             (Attempt::Answered(Reply::Redirect(None)), Some((_, (sent, Some(response))))) => {
                 Attempt::Declined(format!("{node} declined `{sent}`: {response}"))
             }
             (attempt, _) => attempt,
-        };
-        if let Attempt::Refused(reason)
-        | Attempt::Declined(reason)
-        | Attempt::Unexplained(reason)
-        | Attempt::Answered(Reply::Fail(reason) | Reply::Info(reason)) = &attempt
-            && self.site.spec.target.server.is_some()
-            && Outcome::may_be_refusal(self.status)
-        {
-            let outcome = Outcome::Refused { reason: reason.clone(), status: self.status };
-            self.refusal = Some(Sample { probe: Probe::Succeeds(request.op.f), node, outcome });
         }
-        attempt
     }
 
     /// A process that stays open is costly to replace, so chaos waits for its late response.

@@ -1,27 +1,28 @@
 //! The definition behind the name of a [`Property`].
 
-use super::{GENERAL, Measure};
-use chaos_plan::property::{Origin, Property};
+use super::checks::{Check, Trait};
+use crate::properties::measure::Measure;
+use chaos_plan::facts::probe::Stage;
+use chaos_plan::property::Property;
 use chaos_property::Definition;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use std::borrow::Cow;
-
-pub(crate) fn measure(property: Property) -> Measure {
-    match property.0 {
-        Origin::General(index) => GENERAL[index].1,
-        Origin::Own(_) => Measure::Events,
-    }
-}
 
 impl PropertyExt for Property {}
 
 /// What the checks know about a property. Plans know only its name.
 pub trait PropertyExt: Into<Property> + Copy {
     fn definition(self) -> &'static Definition {
-        match self.into().0 {
-            Origin::General(index) => GENERAL[index].0,
-            Origin::Own(definition) => definition,
-        }
+        Check::of(self.into()).definition
+    }
+
+    fn has(self, wanted: Trait) -> bool {
+        Check::of(self.into()).traits.contains(&wanted)
+    }
+
+    /// The stage in which a run waits for it to hold.
+    fn stage(self) -> Option<Stage> {
+        Check::of(self.into()).stage
     }
 
     /// What it says, in a line.
@@ -41,7 +42,7 @@ pub trait PropertyExt: Into<Property> + Copy {
 
     /// What the amount that it checked counts, in the singular.
     fn unit(self) -> &'static str {
-        measure(self.into()).unit()
+        Check::of(self.into()).measure.unit()
     }
 
     /// Whether it has a time limit.
@@ -52,13 +53,13 @@ pub trait PropertyExt: Into<Property> + Copy {
     /// Whether it is a general property of the results that clients got.
     fn reads_history(self) -> bool {
         matches!(
-            measure(self.into()),
+            Check::of(self.into()).measure,
             Measure::Operations
                 | Measure::Submissions
                 | Measure::Locks
                 | Measure::Transfers
                 | Measure::Claims
-        ) && !Property::OF_RATES.contains(&self.into())
+        ) && !self.has(Trait::LimitsRate)
     }
 }
 
@@ -81,14 +82,5 @@ impl JsonSchema for PropertySchema {
         };
         let all: Vec<Schema> = Property::all().iter().map(schema).collect();
         json_schema!({ "description": "A property that a run can be checked for.", "oneOf": all })
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    #[test]
-    fn names_and_definitions_have_the_same_order() {
-        let defined = Vec::from_iter(super::GENERAL.iter().map(|(definition, _)| definition.name));
-        assert_eq!(defined, chaos_plan::property::GENERAL);
     }
 }

@@ -1,0 +1,281 @@
+//! Decides whether a run has waited long enough for what a property has found.
+//!
+//! A property only says what is missing. That proves nothing if the run was cut short, if it stopped waiting, or if the
+//! machine was too busy for the time limit. [`judge`] is the only function that asks about those.
+
+use super::checks::Check;
+use super::recoveries::last_work;
+use crate::properties::recovery::Deadline;
+use crate::properties::{Property, leadership, overlap};
+use chaos_checker::transactions::Level;
+use chaos_node::{LOST_COMMIT, Nanos};
+use chaos_plan::diagnostic::Diagnostic;
+use chaos_plan::facts::notes::Note;
+use chaos_plan::facts::probe::{Samples, Stage};
+use chaos_plan::facts::{Recorded, RecordedRun};
+use chaos_plan::plan::Plan;
+use chaos_plan::quantities::span;
+use chaos_property::{Evidence, Fact, OVERLOADED, ScriptEnd, Terms, Verdict, is_late};
+use std::fmt;
+
+/// The time that a property allows. It decides how much lag of the machine makes a verdict doubtful.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum TimeLimit {
+    /// Until the cluster first serves. After the faults, the driver extends its deadline by the lag instead.
+    Boot,
+    /// The workload's `recovery`.
+    Recovery,
+    /// `settle` and `recovery`.
+    Health,
+    /// `recovery`, for a client that must acquire a lock.
+    Acquisition,
+    /// `failover`, for clients that must be served.
+    Service,
+    /// `failover`, for a leader.
+    Leadership,
+    /// That of the step of the script which has failed.
+    Step,
+    /// How long two leaders may seem to overlap.
+    Overlap,
+    /// The state is read at the end of `settle`, so a late reading cannot pass either.
+    Settle,
+    /// Events are counted while the faults last, so a count under load cannot pass either.
+    Faults,
+    /// Only the property knows it.
+    Own,
+}
+
+/// Why a verdict is unknown.
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Reason<'a> {
+    /// The run ended early, with this error.
+    CutShort(&'a str),
+    /// The run did not wait, because this property was violated for good.
+    StoppedWaiting(Property),
+    LostFrames(u64),
+    Overloaded,
+    DateAdvanced,
+}
+
+impl fmt::Display for Reason<'_> {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Reason::CutShort(error) => out.write_str(error),
+            Reason::StoppedWaiting(first) => {
+                write!(out, "the run stopped waiting, because `{first}` was violated")
+            }
+            Reason::LostFrames(count) => {
+                write!(out, "not in time, but chaos itself lost {count} frames")
+            }
+            Reason::Overloaded => out.write_str(OVERLOADED),
+            Reason::DateAdvanced => out.write_str(
+                "it failed only after chaos had advanced the date by a day to end a long wait. If a lease or a ban \
+                 caused that wait, shorten it to a minute",
+            ),
+        }
+    }
+}
+
+pub(super) fn deadline(plan: &Plan, execution: &Recorded) -> Deadline {
+    let waited_until = match DateJump::of(execution) {
+        _ if plan.has_deadline() => Nanos::ZERO,
+        Some(DateJump { time, has_helped: false, .. }) => time,
+        _ => execution.phases.end,
+    };
+    Deadline { waited_until, stalled: Note::stalled(execution).unwrap_or_default() }
+}
+
+/// The driver advanced the date, because this stage was still pending at the end of its wait.
+struct DateJump {
+    time: Nanos,
+    stage: Stage,
+    has_helped: bool,
+}
+
+impl DateJump {
+    fn of(execution: &Recorded) -> Option<DateJump> {
+        let mut jump = None;
+        for (stamp, note) in Note::all(execution) {
+            if let Note::Diagnostic(Diagnostic::DateAdvanced { stage, has_helped }) = note {
+                jump.get_or_insert(DateJump { time: stamp.time, stage, has_helped }).has_helped =
+                    has_helped;
+            }
+        }
+        jump
+    }
+
+    /// Whether the jump may have caused a violation, because data or a session has expired. It cannot have caused what
+    /// was pending before it, or what follows from a cluster that does not serve.
+    fn may_explain(&self, stage: Option<Stage>, evidence: &Evidence) -> bool {
+        let is_down = matches!(self.stage, Stage::Reads | Stage::Operations);
+        let was_pending = !self.has_helped && stage.is_some_and(|own| is_down || own == self.stage);
+        !was_pending && evidence.time.is_none_or(|time| time > self.time)
+    }
+}
+
+/// The stage that would have waited for this violation to go away. None if no wait can change it.
+pub(super) fn awaited_in(property: Property, flaw: &str) -> Option<Stage> {
+    let check = Check::of(property);
+    if flaw == LOST_COMMIT && property.name().parse().ok() != Some(Level::StrictSerializable) {
+        return Some(Stage::Drain);
+    }
+    check.stage.filter(|_| check.is_timed(flaw))
+}
+
+/// The terms of a property. If the final reads were repeated, `settle` lasts until their last complete round.
+pub(super) fn terms<'a>(property: Property, plan: &'a Plan, execution: &Recorded) -> Terms<'a> {
+    let is_repeated =
+        plan.baseline.awaits_convergence && Check::of(property).stage == Some(Stage::Convergence);
+    let settle = if is_repeated { time_to_converge(execution) } else { None };
+    Terms { settle: settle.unwrap_or(plan.settle), ..plan.terms() }
+}
+
+/// How long after the faults the last complete round of final reads began, if they were repeated.
+pub(super) fn time_to_converge(execution: &Recorded) -> Option<Nanos> {
+    let (_, last) = Samples::of(execution, Stage::Convergence)?;
+    Some(last.settled.saturating_sub(last.began))
+}
+
+/// The verdict of a property, given what it has found.
+pub(crate) fn judge(
+    property: Property,
+    plan: &Plan,
+    run: &RecordedRun<'_>,
+    found: Verdict,
+) -> Verdict {
+    let check = Check::of(property);
+    let verdict = match doubt(property, plan, run, &found) {
+        Some(reason) => return Verdict::Unknown(reason.to_string()),
+        None => found,
+    };
+    if plan.has_deadline() && check.stage == Some(Stage::Drain) {
+        return with_drain_deadline(verdict, plan, run.execution);
+    }
+    verdict
+}
+
+fn doubt<'a>(
+    property: Property,
+    plan: &Plan,
+    run: &RecordedRun<'a>,
+    found: &Verdict,
+) -> Option<Reason<'a>> {
+    let (check, execution) = (Check::of(property), run.execution);
+    let error = execution.trouble.as_deref().map(Reason::CutShort);
+    // No load explains a failure that has lasted for the whole wait.
+    let has_waited = || check.stage.is_some() && has_waited_in_vain(plan, execution);
+    let is_overloaded = |evidence| {
+        execution.lag > Nanos::ZERO
+            && check.limit.is_some_and(|limit| limit.is_doubtful(plan, run, evidence))
+            && !has_waited()
+    };
+    let Verdict::Invalid(evidence) = found else {
+        return error
+            .or((*found == Verdict::Valid && is_overloaded(None)).then_some(Reason::Overloaded));
+    };
+    let stage = awaited_in(property, &evidence.flaw);
+    if check.is_timed(&evidence.flaw) && is_overloaded(Some(evidence)) {
+        error.or(Some(Reason::Overloaded))
+    } else if stage.is_some_and(|stage| stage == Stage::Drain || !plan.has_deadline())
+        && let Some(first) = Note::decided(execution)
+    {
+        Some(Reason::StoppedWaiting(first))
+    } else if error.is_some()
+        && (check.definition.timed || (evidence.flaw == LOST_COMMIT && stage.is_some()))
+    {
+        error
+    } else if check.definition.timed && execution.lost > 0 && !has_waited() {
+        Some(Reason::LostFrames(execution.lost))
+    } else {
+        DateJump::of(execution)?.may_explain(stage, evidence).then_some(Reason::DateAdvanced)
+    }
+}
+
+/// Whether a run without a stated deadline has waited for its whole time, or another run has done that in its place.
+fn has_waited_in_vain(plan: &Plan, execution: &Recorded) -> bool {
+    let Some((overtime, healed)) = plan.baseline.overtime.zip(execution.phases.healed) else {
+        return false;
+    };
+    let is_shortened = |diagnostic| matches!(diagnostic, Diagnostic::WaitShortened { .. });
+    !plan.has_deadline()
+        && (execution.phases.end >= healed + overtime.limit
+            || Note::diagnostics(execution).any(is_shortened))
+}
+
+impl TimeLimit {
+    /// Whether the run's lag is too long to trust a violation, or a pass if there is no evidence.
+    fn is_doubtful(self, plan: &Plan, run: &RecordedRun<'_>, evidence: Option<&Evidence>) -> bool {
+        /// With a lag of this fraction of `failover`, followers may have missed heartbeats.
+        const HEARTBEATS: u64 = 20;
+        let (execution, Terms { settle, recovery, failover, .. }) = (run.execution, run.terms);
+        let (phases, failover) = (execution.phases, failover.unwrap_or_default());
+        let late = |allowed| is_late(execution, allowed);
+        match (self, evidence) {
+            (TimeLimit::Settle, _) if Samples::of(execution, Stage::Election).is_some() => {
+                late(recovery)
+            }
+            (TimeLimit::Settle, _) => late(settle),
+            (TimeLimit::Faults, _) => late(
+                phases.healed.unwrap_or_default().saturating_sub(phases.ready.unwrap_or_default()),
+            ),
+            (_, None) => false,
+            (TimeLimit::Boot, _) => {
+                phases.healed.is_none() && run.were_clients_late(settle + recovery)
+            }
+            (TimeLimit::Recovery, _) => late(recovery),
+            (TimeLimit::Health, _) => late(settle + recovery),
+            (TimeLimit::Acquisition, _) => run.were_clients_late(recovery),
+            (TimeLimit::Service, _) => {
+                run.were_clients_late(plan.failover_limit().unwrap_or(failover))
+            }
+            (TimeLimit::Leadership, Some(evidence)) if evidence.flaw == leadership::DEPOSED => {
+                execution.lag > failover / HEARTBEATS
+            }
+            (TimeLimit::Leadership, _) => late(failover),
+            (TimeLimit::Step, _) => matches!(&execution.script,
+                Some(ScriptEnd::Failed(step)) if late(step.time.saturating_sub(step.entered))),
+            // An overlap that clients have seen has three facts, and does not depend on when chaos read a log.
+            (TimeLimit::Overlap, Some(evidence)) => {
+                match (&evidence.facts[..], &plan.target.server) {
+                    ([from, to], Some(server)) => {
+                        to.time - from.time <= overlap::tolerance(server) + execution.lag * 2
+                    }
+                    _ => false,
+                }
+            }
+            (TimeLimit::Own, _) => late(Nanos::ZERO),
+        }
+    }
+}
+
+/// A drain also continues after a stated deadline, to distinguish late work from lost work. Both are violations.
+fn with_drain_deadline(mut verdict: Verdict, plan: &Plan, execution: &Recorded) -> Verdict {
+    let overdue = Note::overdue(execution).find(|(_, stage)| *stage == Stage::Drain);
+    let Some(((due, _), healed)) = overdue.zip(execution.phases.healed) else { return verdict };
+    match (&mut verdict, last_work(execution, due)) {
+        (Verdict::Invalid(evidence), _) if evidence.time > Some(due) => {
+            evidence.summary += &format!(
+                ". `recovery` allows {} without progress, and chaos waited {} more to distinguish lost work from late work",
+                plan.recovery,
+                span(execution.phases.end.saturating_sub(due))
+            );
+            verdict
+        }
+        (Verdict::Valid, Some(done)) => {
+            let summary = format!(
+                "nothing was lost, but accepted work was done only {} after the faults ended, and `recovery` allows {} \
+                 without progress. Raise `recovery`, or remove it",
+                span(done.saturating_sub(healed)),
+                plan.recovery
+            );
+            let facts = [
+                (healed, "all faults were over"),
+                (due, "`recovery` was over"),
+                (done, "the last work was done"),
+            ];
+            let facts = facts.map(|(time, text)| Fact::at(time, text.to_owned()));
+            Verdict::refuted("done-too-late", summary, facts.into())
+        }
+        _ => verdict,
+    }
+}

@@ -1,0 +1,181 @@
+//! The first stages of the recovery: the reader reads all keys, and repeats that until the reads show all writes.
+//!
+//! The properties themselves say whether a round of reads suffices. Each round is recorded, and they check the last.
+//! Transactions have [their own wait](chaos_node::commits), which ends when any one node has shown a write.
+
+use super::{Alarm, Driver, Pace, Phase};
+use chaos_check::check::lacks_writes;
+use chaos_client::Attempt;
+use chaos_node::{Nanos, NodeId, Reply, behaviour};
+use chaos_plan::facts::probe::{Outcome, Probe, Sample, Samples, Stage};
+use chaos_property::{Execution, Phases};
+use std::collections::BTreeMap;
+
+/// How the nodes of the user's server have last treated the reader. A control decides about a server that only refuses.
+#[derive(Default)]
+pub(super) struct LastResponses {
+    /// The last response of each node that has ever sent one, and since when it has been of that kind.
+    responses: BTreeMap<NodeId, LastResponse>,
+    /// When each node was last asked.
+    asked: BTreeMap<NodeId, Nanos>,
+}
+
+struct LastResponse {
+    sample: Sample,
+    since: Nanos,
+    time: Nanos,
+}
+
+impl LastResponses {
+    /// A request to a node is over, with or without a response.
+    pub(super) fn add(&mut self, now: Nanos, node: NodeId, response: Option<Sample>) {
+        self.asked.insert(node, now);
+        if let Some(sample) = response {
+            let earlier = self.responses.get(&node).filter(|last| !last.sample.works());
+            let since = earlier.map_or(now, |last| last.since);
+            self.responses.insert(node, LastResponse { sample, since, time: now });
+        }
+    }
+
+    /// The nodes that were asked since this time, unless none of them refuses.
+    fn samples(&self, since: Nanos, absent: &[NodeId]) -> Option<Samples> {
+        let mut samples = Samples::new(Stage::Reads, Nanos::MAX, since);
+        for (node, last) in &self.responses {
+            if last.time >= since && last.sample.outcome != Outcome::Skipped {
+                samples.began = samples.began.min(last.since);
+                samples.after.push(last.sample.clone());
+            } else if last.time < since && self.asked[node] >= since && !absent.contains(node) {
+                samples.after.push(Sample::new(Probe::Responds, *node, Err(String::new())));
+            }
+        }
+        samples.settled = samples.began;
+        let refuses = |sample: &Sample| matches!(sample.outcome, Outcome::Refused { .. });
+        samples.after.iter().any(refuses).then_some(samples)
+    }
+}
+
+impl Driver<'_> {
+    /// What an attempt shows of its node. A follower that redirects shows nothing.
+    pub(super) fn sample(&self, f: &str, node: NodeId, attempt: &Attempt) -> Sample {
+        let outcome = match attempt {
+            Attempt::Answered(Reply::Ok(_)) => Outcome::Works,
+            Attempt::Answered(Reply::Redirect(_)) => Outcome::Skipped,
+            _ if self.plan.is_redirect(self.status) => Outcome::Skipped,
+            Attempt::Refused(reason)
+            | Attempt::Declined(reason)
+            | Attempt::Unexplained(reason)
+            | Attempt::Answered(Reply::Fail(reason) | Reply::Info(reason)) => {
+                Outcome::of_error(self.plan, reason, self.status)
+            }
+            _ => Outcome::Fails(String::new()),
+        };
+        Sample { probe: Probe::Succeeds(f.to_owned()), node, outcome }
+    }
+
+    /// The responses in the second half of the wait, if a node has refused then.
+    pub(super) fn refusals(&self) -> Option<Samples> {
+        let since = self.now - (self.now - self.wait.since) / 2;
+        self.last_responses.samples(since, &self.nemesis.drill_victims())
+    }
+
+    /// Begins the final reads at a time, after the faults or after so many deaths of the drill.
+    pub(super) fn recover(&mut self, deaths: usize, reads: Nanos) {
+        (self.phase, self.wait.since) = (Phase::Recovery { deaths }, self.now);
+        self.wait.begin(Stage::Reads, self.usual_end(), self.now);
+        self.wake(reads, Alarm::Client(self.reader()));
+    }
+
+    /// Replaces [`Driver::record_baseline`] if a fault has hit the boot, and the cluster does not serve yet. It gets the wait
+    /// that follows any fault, and then the baseline is recorded.
+    pub fn await_first_service(&mut self, now: Nanos) {
+        let mut operations = self.plan.after_death(0);
+        operations.drain(..self.plan.last_reads().len().saturating_sub(1));
+        for planned in operations.iter_mut().filter(|planned| planned.op.f != self.plan.read) {
+            planned.op.key = behaviour::Probe::KEY.into();
+        }
+        self.now = now;
+        self.set_reads(operations);
+        self.recover(0, now);
+    }
+
+    /// The reader has read a key. Keys that chaos has added must not use up the time that the workload allows.
+    pub(super) fn renew_deadline(&mut self) {
+        let done = self.clients[self.reader()].next;
+        let waited = self.end_of_wait_for_nodes().map(|end| end + self.sessions.timeouts.operation);
+        if matches!(self.phase, Phase::Recovery { .. })
+            && self.phases.ready.is_some()
+            && (self.plan.baseline.timed_keys.is_some() || waited.is_some())
+            && done >= self.plan.timed_reads()
+        {
+            self.served.get_or_insert(self.now);
+            self.pass_stage();
+            self.wait.usual =
+                self.usual_end() + waited.unwrap_or_default().saturating_sub(self.now);
+        }
+    }
+
+    /// Until when the final reads wait for each node to serve. That wait counts against no deadline.
+    pub(super) fn end_of_wait_for_nodes(&self) -> Option<Nanos> {
+        let time = self.plan.time_to_recover() / if self.plan.has_deadline() { 1 } else { 2 };
+        (self.plan.baseline.tries_each_node && self.phase == Phase::Recovery { deaths: 0 })
+            .then(|| self.wait.since + self.plan.settle + time)
+    }
+
+    /// A read has failed, and the reader repeats it. The run ends when the backend sees that the wait is over.
+    pub(super) fn repeat_read(&mut self) {
+        if self.now >= self.wait.limit() {
+            let refusals = self.refusals();
+            if self.advance_date()
+                && let Some(refusals) = refusals
+            {
+                self.record(refusals);
+            }
+        }
+        match self.backoff() {
+            Nanos::ZERO => self.schedule(self.reader()),
+            pause => self.wake(
+                (self.now + pause).min(self.wait.limit().max(self.now)),
+                Alarm::Client(self.reader()),
+            ),
+        }
+    }
+
+    /// The least time between two attempts of the reader.
+    pub(super) fn backoff(&self) -> Nanos {
+        self.overdue(self.now).map_or(Nanos::ZERO, |overdue| Pace::Request.pause(overdue.waited))
+    }
+
+    /// The reader has read all keys, so the cluster serves.
+    pub(super) fn end_reads(&mut self, deaths: usize) {
+        self.pass_stage();
+        if self.phases.ready.is_none() {
+            self.wait.usual = Nanos::MAX;
+            return self.read_initial_state(0);
+        }
+        self.phases.recovered.get_or_insert(self.served.unwrap_or(self.now));
+        if deaths == 0 && self.plan.baseline.awaits_convergence {
+            self.wait.continue_with(Stage::Convergence);
+            self.converge(self.wait.since + self.plan.settle);
+        } else {
+            self.recovered(deaths);
+        }
+    }
+
+    /// The reader has finished the round of reads that began at this time.
+    pub(super) fn converge(&mut self, round: Nanos) {
+        let (history, phases) = (self.recorder.known(), Phases { end: self.now, ..self.phases });
+        let so_far = Execution { history, phases, ..Execution::default() }.into();
+        let is_pending = lacks_writes(self.plan, &so_far, round);
+        if !is_pending {
+            self.pass_stage();
+        }
+        if matches!(self.phase, Phase::Convergence { .. }) {
+            self.record_samples(Samples::new(Stage::Convergence, self.wait.since, round));
+        }
+        let next = if is_pending { self.retry(Pace::Round, round, None) } else { None };
+        let Some(round) = next else { return self.recovered(0) };
+        self.phase = Phase::Convergence { round };
+        self.set_reads(self.plan.last_reads());
+        self.wake(round, Alarm::Client(self.reader()));
+    }
+}

@@ -1,0 +1,344 @@
+//! What chaos adds is never the program's fault, and a control comes before blame.
+//!
+//! A violation may follow from the test itself: from its load, its length, or the way in which chaos logs in or reads a
+//! log. Each [`Excuse`] names the properties that it could explain, and a control that shows whether it does. A property
+//! stays violated only if its control has a verdict that does not explain it.
+
+use super::lab::{Context, Lab, Purpose};
+use super::vary::on_behalf_of;
+use super::{acceptance, jobs, terminal};
+use crate::check::control::{self, Refusal};
+use crate::check::{Outcome, Property, PropertyExt, Status, Verdict, Violation, is_final};
+use crate::diagnostic::Diagnostic;
+use crate::facts::notes::Note;
+use crate::facts::probe::{Probe, Samples, Stage};
+use crate::faults::Fault;
+use crate::finding::Case;
+use crate::plan::setup::SetupStep;
+use crate::plan::{ClientPlan, Plan, PlannedOperation};
+use chaos_checker::{Event, EventType};
+use chaos_node::{Nanos, NodeId};
+use std::collections::BTreeSet;
+
+pub(super) struct Excuse {
+    pub purpose: Purpose,
+    /// The violated properties that it could explain.
+    pub suspects: fn(&Case) -> Vec<Property>,
+    /// None if the excuse does not apply after all.
+    pub control: fn(&Case, &Context) -> Option<Plan>,
+    /// Gets the run, and then its control.
+    pub explains: fn(&Case, &Case) -> Option<Explanation>,
+}
+
+#[derive(Default)]
+pub(super) struct Explanation {
+    /// The reason of the unknown verdict, with advice.
+    pub reason: String,
+    pub diagnostic: Option<Diagnostic>,
+    /// The properties and the crashes that it explains, if those are not all suspects.
+    pub only: Option<(Vec<Property>, BTreeSet<NodeId>)>,
+    /// A plan without the cause. It gives the run its verdict if no other failure remains.
+    pub repetition: Option<Plan>,
+}
+
+impl Explanation {
+    pub(super) fn new(reason: impl Into<String>) -> Explanation {
+        Explanation { reason: reason.into(), ..Explanation::default() }
+    }
+}
+
+const EXCUSES: [Excuse; 7] =
+    [jobs::EXCUSE, EXPIRY, REFUSAL, LOGIN, terminal::EXCUSE, HANG, CONCURRENCY];
+
+/// What every execution goes through before its failures count: the excuses, and then the accepted findings. Afterwards
+/// the [open](Case::open) failures are the program's fault, and new.
+pub(super) async fn settle(lab: &Lab, mut case: Case) -> (Case, Vec<Diagnostic>) {
+    let mut diagnostics = Vec::new();
+    for excuse in &EXCUSES {
+        case = apply(lab, excuse, case, &mut diagnostics).await;
+    }
+    if case.plan.baseline.starts_empty && !case.execution.faults.is_empty() {
+        for outcome in &mut case.outcomes {
+            if let Verdict::Unknown(reason) = &mut outcome.verdict {
+                reason
+                    .insert_str(0, "a restart before the first write may have broken the system: ");
+            }
+        }
+    }
+    diagnostics.extend(acceptance::accept(lab, &mut case).await);
+    (case, diagnostics)
+}
+
+async fn apply(lab: &Lab, excuse: &Excuse, run: Case, diagnostics: &mut Vec<Diagnostic>) -> Case {
+    let (context, suspects) = (&*lab.context, (excuse.suspects)(&run));
+    if suspects.is_empty() || context.expected.is_some_and(|expected| suspects.contains(&expected))
+    {
+        return run;
+    }
+    let Some(plan) = (excuse.control)(&run, context) else { return run };
+    let control = match excuse.purpose {
+        Purpose::Watch => lab.shared_control(Purpose::Watch, plan, 1, |_| true).await,
+        purpose => lab.execute(purpose, plan).await,
+    };
+    let explained = control.as_ref().and_then(|control| (excuse.explains)(&run, control));
+    let Some(Explanation { reason, diagnostic, only, repetition }) =
+        explained.or_else(|| inconclusive(control.as_ref(), &suspects))
+    else {
+        return run;
+    };
+    diagnostics.extend(diagnostic);
+    let (properties, crashes) = only.unwrap_or((suspects, BTreeSet::new()));
+    let mut rest = run.clone().doubting(&properties, &reason, &context.accepted);
+    rest.failures.retain(|failure| failure.crashed.is_none_or(|node| !crashes.contains(&node)));
+    let Some(plan) = repetition else { return rest };
+    diagnostics.extend(acceptance::accept(lab, &mut rest).await);
+    if rest.open().next().is_some() {
+        return rest;
+    }
+    lab.repeat(Purpose::AfterJobs, &run, plan).await.unwrap_or(rest)
+}
+
+/// Why a control has no verdict on the suspects, if so.
+fn inconclusive(control: Option<&Case>, suspects: &[Property]) -> Option<Explanation> {
+    let error = match control {
+        None => "it was not executed",
+        Some(Case { plan, execution, .. })
+            if execution.trouble.is_none()
+                && execution.phases.recovered.is_none()
+                && !plan.checks.contains(&Property::RECOVERY) =>
+        {
+            "the cluster did not serve at its end"
+        }
+        Some(control) => control.execution.trouble.as_deref().or_else(|| {
+            suspects.iter().find_map(|property| match &control.outcome(*property)?.verdict {
+                Verdict::Unknown(reason) => Some(&**reason),
+                Verdict::Valid | Verdict::Invalid(_) => None,
+            })
+        })?,
+    };
+    Some(Explanation::new(format!("it failed, but its control is inconclusive: {error}")))
+}
+
+/// The violated properties that need a cluster which serves. Wrong data and crashes are not among them.
+pub(super) fn awaited(case: &Case) -> Vec<Property> {
+    let needs_service = |violation: &&Violation| {
+        !is_final(violation)
+            && matches!(violation.property.stage(), Some(Stage::Reads | Stage::Drain))
+    };
+    violations(case).filter(needs_service).map(|violation| violation.property).collect()
+}
+
+fn violations(case: &Case) -> impl Iterator<Item = &Violation> {
+    case.outcomes.iter().filter_map(Outcome::violation)
+}
+
+/// The operations of a run without its faults. It has no overtime, so it checks only what has no time limit.
+pub(super) fn without_faults(Case { plan, execution, .. }: &Case) -> Plan {
+    let mut calm = control::without_faults(&plan.as_executed(execution));
+    // The duration of a script is only a limit.
+    if let (Some(ready), Some(healed)) = (execution.phases.ready, execution.phases.healed) {
+        calm.duration = plan.duration.min(healed - ready);
+    }
+    calm.checks.retain(|property| !property.is_timed());
+    on_behalf_of(plan, "control", calm)
+}
+
+/// The search and the wait for a recovery make runs last for minutes, in which a correct store may let its data expire.
+/// So old data counts as wrong only if a control keeps its data for as long.
+const EXPIRY: Excuse = Excuse {
+    purpose: Purpose::Expiry,
+    suspects: |run| {
+        let Case { plan, execution, .. } = run;
+        // The workload asks for its data to outlive these faults, and the time that it states.
+        let tests_expiry =
+            plan.all_faults().any(|fault| matches!(fault, Fault::Idle(_) | Fault::DateJump(_)));
+        let is_stated = plan.lineage.is_none() || plan.has_written_steps();
+        let phases = execution.phases;
+        let is_late =
+            phases.healed.is_some_and(|healed| phases.recovered >= Some(healed + MIN_AGE));
+        if tests_expiry || (is_stated && !is_late) {
+            return Vec::new();
+        }
+        old_data(run).map(|(property, _)| property).collect()
+    },
+    control: |run, _| {
+        let mut plan = without_faults(run);
+        plan.duration = old_data(run).map(|(_, age)| age).min()? + Nanos::from_secs(1);
+        plan.checks = old_data(run).map(|(property, _)| property).collect();
+        let first = plan
+            .operations()
+            .take(16)
+            .map(|planned| PlannedOperation { at: Nanos::ZERO, ..planned.clone() });
+        plan.clients = vec![ClientPlan { operations: first.collect() }];
+        Some(plan)
+    },
+    explains: |_, control| {
+        old_data(control).next().map(|_| {
+            Explanation::new(
+                "data is gone after a while, even without a fault. If it expires by design, raise its lifetime to an \
+                 hour. Otherwise that is a bug",
+            )
+        })
+    },
+};
+
+/// An ordinary run may last this long, so a system under test must keep its data for that time.
+const MIN_AGE: Nanos = Nanos::from_secs(10);
+
+/// The violated properties whose evidence has old data, each with the age of that data when the cluster served again.
+fn old_data(case: &Case) -> impl Iterator<Item = (Property, Nanos)> {
+    let (history, phases) = (&case.execution.history, case.execution.phases);
+    violations(case).filter_map(move |violation| {
+        let involved =
+            Vec::from_iter(history.iter().filter(|event| violation.events.contains(&event.index)));
+        // Evidence may have only the reads of a value, or only one read. That of repeated reads is their last round, and an
+        // invariant has none.
+        let is_vague = involved.len() == 2
+            || violation.property == Property::INVARIANTS
+            || violation.property.stage() == Some(Stage::Convergence);
+        let is_involved = |event: &Event, own: &Event| {
+            own.index == event.index || (!own.value.is_nil() && own.value == event.value)
+        };
+        let oldest = history
+            .iter()
+            .find(|event| is_vague || involved.iter().any(|own| is_involved(event, own)))?;
+        let end = violation.time?.min(phases.recovered.or(phases.healed)?);
+        let age = end.saturating_sub(Nanos(oldest.time.0));
+        (age >= MIN_AGE).then_some((violation.property, age))
+    })
+}
+
+/// A refusal at the end counts only if the server serves the same load without faults. It may have a quota, a session that
+/// expires, or a cart that fills up.
+const REFUSAL: Excuse = Excuse {
+    purpose: Purpose::Control,
+    suspects: |run| if run.plan.target.server.is_some() { awaited(run) } else { Vec::new() },
+    control: |run, context| {
+        let Case { plan, execution, .. } = run;
+        let Refusal { since, .. } = control::refusal(execution)?;
+        let mut calm = with_burst(without_faults(run), run);
+        // A session may have expired during a slow restart. But the time of `idle` is a fault that the user has asked for.
+        let idle = plan.all_faults().filter_map(|fault| match fault {
+            Fault::Idle(idle) => Some(idle.time),
+            _ => None,
+        });
+        let elapsed = since.saturating_sub(execution.phases.ready? + idle.sum());
+        calm.duration = elapsed.max(calm.duration * 3 / 2);
+        calm.checks
+            .extend(BTreeSet::from_iter(awaited(run).into_iter().chain([Property::RECOVERY])));
+        // A limit that lifts in time does not explain a refusal that stays.
+        if context.world.is_deterministic() {
+            calm.baseline.overtime = plan.baseline.overtime;
+        }
+        Some(calm)
+    },
+    explains: |run, calm| {
+        let Refusal { operation, status, reason, .. } = control::refusal(&run.execution)?;
+        let is_alike =
+            !awaited(calm).is_empty() && control::refusal(&calm.execution)?.status == status;
+        is_alike.then(|| Explanation {
+            reason: format!("`{operation}` is refused in a control without faults too: {reason}"),
+            diagnostic: Some(Diagnostic::RefusedWithoutFaults { operation, status }),
+            ..Explanation::default()
+        })
+    },
+};
+
+/// Adds the requests that faults cause: checks of health, retries, and those that queue up at a paused node and then arrive
+/// at once.
+fn with_burst(mut calm: Plan, Case { execution, .. }: &Case) -> Plan {
+    const CLIENTS: usize = 8;
+    let count = |kind| {
+        let is_early = |event: &&Event| Some(Nanos(event.time.0)) <= execution.phases.healed;
+        execution.history.iter().take_while(is_early).filter(|event| event.kind == kind).count()
+    };
+    let (calls, attempts) =
+        (count(EventType::Invoke), calm.timeouts.operation.0.div_ceil(calm.timeouts.attempt.0));
+    let retries = calls.saturating_sub(count(EventType::Ok)) * attempts as usize;
+    let reads = calls.saturating_sub(calm.operations().count()) + calls / 2 + retries;
+    let Some(key) = calm.final_reads.first() else { return calm };
+    let read = PlannedOperation { at: calm.duration, ..calm.read_of(key) };
+    calm.clients.resize(calm.clients.len().max(CLIENTS), ClientPlan { operations: Vec::new() });
+    for client in &mut calm.clients[..CLIENTS] {
+        client.operations.extend(std::iter::repeat_n(read.clone(), reads.div_ceil(CLIENTS)));
+    }
+    calm
+}
+
+/// A session may end with a restart, and chaos cannot recognize every login. So unless the workload says which steps log in,
+/// a refusal counts only if it does not help to repeat those that capture a value.
+const LOGIN: Excuse = Excuse {
+    purpose: Purpose::Control,
+    suspects: awaited,
+    control: |run, _| {
+        let (mut plan, status) = (run.plan.clone(), control::refusal(&run.execution)?.status);
+        let setup = &mut plan.target.server.as_mut()?.setup;
+        if setup.iter().any(|step| step.detailed().login.is_some())
+            || !matches!(status, None | Some(401 | 403))
+        {
+            return None;
+        }
+        for step in setup {
+            if let SetupStep::Detailed(step) = step
+                && !step.capture.is_empty()
+                && (step.run.is_none() || step.node.is_none())
+            {
+                step.login = Some(true);
+            }
+        }
+        (plan != run.plan).then(|| on_behalf_of(&run.plan, "control", plan))
+    },
+    explains: |run, trial| {
+        let Refusal { operation, reason, .. } = control::refusal(&run.execution)?;
+        (trial.status() == Status::Valid).then(|| Explanation::new(format!(
+            "`{operation}` is refused after the faults, unless the steps of `setup` that capture a value are repeated: {reason}. \
+             If they log in, give them `login: true`. If that value must outlive the faults, give them `login: false`"
+        )))
+    },
+};
+
+fn recovery_if(run: &Case, shows: fn(&Case) -> bool) -> Vec<Property> {
+    Vec::from_iter((run.violates(Property::RECOVERY) && shows(run)).then_some(Property::RECOVERY))
+}
+
+/// A client program that hangs at the end violates `recovery` only if it does not hang without faults.
+const HANG: Excuse = Excuse {
+    purpose: Purpose::Control,
+    suspects: |run| recovery_if(run, has_hung),
+    control: |run, _| {
+        // The usual time may be too short to notice a hang.
+        Some(Plan { recovery: run.plan.recovery.max(Nanos::from_secs(15)), ..without_faults(run) })
+    },
+    explains: |_, calm| {
+        let error = calm.execution.trouble.as_ref().filter(|_| has_hung(calm))?;
+        let reason = format!("also in a control without faults, {error}");
+        Some(Explanation {
+            diagnostic: Some(Diagnostic::ClientUnresponsive),
+            ..Explanation::new(reason)
+        })
+    },
+};
+
+fn has_hung(case: &Case) -> bool {
+    Note::all(&case.execution).any(|(_, note)| matches!(note, Note::ClientHung(_)))
+}
+
+/// Concurrent reads that fail at the end violate `recovery` only if they succeed without faults. More data may have made them
+/// slower, so that they meet a limit that was always there.
+const CONCURRENCY: Excuse = Excuse {
+    purpose: Purpose::Control,
+    suspects: |run| recovery_if(run, has_lost_concurrency),
+    control: |run, _| Some(without_faults(run)),
+    explains: |_, calm| {
+        has_lost_concurrency(calm).then(|| Explanation::new(
+            "concurrent reads that succeeded at first failed in the end, also in a control without faults. If the server \
+             limits them by design, add its response to `refused`, or over HTTP respond with 429. Otherwise that is a bug",
+        ))
+    },
+};
+
+fn has_lost_concurrency(case: &Case) -> bool {
+    Samples::of(&case.execution, Stage::Operations).is_some_and(|(_, samples)| {
+        samples.lost().first().is_some_and(|loss| matches!(loss.probe, Probe::Concurrent(_)))
+    })
+}

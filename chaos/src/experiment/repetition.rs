@@ -1,0 +1,96 @@
+//! Gives a verdict to a run that is unknown because of the machine, of chaos's own requests, or of its boot.
+//!
+//! Such a run has no violation, so its repetition cannot hide one. The repetition has the verdict, even if it is unknown
+//! too, and the first execution is kept as a trial.
+
+use super::lab::{Lab, Purpose};
+use super::vary::{self, on_behalf_of};
+use crate::check::control::without_faults;
+use crate::check::{Property, Status, Verdict, check};
+use crate::diagnostic::Diagnostic;
+use crate::facts::probe::{Probe, Samples, Stage};
+use crate::finding::Case;
+use crate::plan::Plan;
+use crate::world::WorldKind;
+use chaos_checker::Budget;
+use chaos_node::{Nanos, NodeId};
+
+/// The number of other boots in which a node must have exited too, before its workload is blamed.
+const BOOTS: usize = 8;
+
+pub(super) async fn after_stall(lab: &Lab, run: Case) -> (Case, Option<Diagnostic>) {
+    if is_only_stalled(&run, lab.context.world)
+        && let Some(repetition) = lab.repeat(Purpose::AfterStall, &run, run.plan.clone()).await
+    {
+        return (repetition, Some(Diagnostic::RepeatedAfterStall { runs: 1 }));
+    }
+    (run, None)
+}
+
+/// The same plan with the smallest baseline, if the run is unknown after most of its requests were those of the baseline.
+pub(super) fn with_fewer_probes(run: &Case) -> Option<Plan> {
+    let baseline = &run.plan.baseline;
+    let probes = baseline.operations.len() * baseline.streak as usize
+        + 3 * usize::from(baseline.concurrency.unwrap_or(0));
+    let ready = run.execution.phases.ready?;
+    let has_error =
+        run.execution.history.iter().any(|event| event.time.0 >= ready.0 && event.error.is_some());
+    let mut plan = run.plan.clone();
+    (plan.baseline.streak, plan.baseline.concurrency) = (0, None);
+    (run.status() == Status::Unknown && has_error && run.plan.operations().count() < probes)
+        .then_some(plan)
+}
+
+/// A node that exits in this first boot, and serves in another, has crashed. One that always exits is described wrongly.
+pub(super) async fn after_boot(lab: &Lab, mut run: Case) -> Case {
+    let Some(exited) = boot_samples(&run, false).first().copied() else { return run };
+    if run.status() != Status::Unknown || !run.plan.checks.contains(&Property::NO_CRASH) {
+        return run;
+    }
+    let (clients, checks, duration) = (Vec::new(), Vec::new(), Nanos::from_millis(100));
+    let plan = Plan { clients, checks, duration, ..without_faults(&run.plan) };
+    let mut boots = lab.series(Purpose::AnotherBoot, BOOTS, move |number| {
+        let seed = vary::seed(plan.seed, &format!("boot {number}"));
+        on_behalf_of(&plan, "boot", Plan { seed, ..plan.clone().with_boot(seed) })
+    });
+    while let Some((_, boot)) = boots.next().await {
+        if boot.execution.phases.ready.is_some() || boot_samples(&boot, true).contains(&exited) {
+            run.plan.baseline.can_boot = true;
+            return Case::check(run.plan, run.execution, &lab.context.accepted, &Budget::default());
+        }
+    }
+    run
+}
+
+/// The nodes that listened when a boot failed, or else those that had exited.
+fn boot_samples(case: &Case, listens: bool) -> Vec<NodeId> {
+    let samples =
+        Samples::of(&case.execution, Stage::Boot).into_iter().flat_map(|(_, boot)| boot.after);
+    samples
+        .filter(|sample| (sample.probe == Probe::Listens) == listens)
+        .map(|sample| sample.node)
+        .collect()
+}
+
+/// Whether each unknown property would have a verdict without the waits for a CPU and the frames that chaos lost.
+pub fn is_only_stalled(run: &Case, world: WorldKind) -> bool {
+    // A run that was cut short may have another cause beside the stall, such as a crash during the boot.
+    if world.is_deterministic()
+        || run.status() != Status::Unknown
+        || run.execution.trouble.is_some()
+    {
+        return false;
+    }
+    let is_unknown = |verdict: &Verdict| matches!(verdict, Verdict::Unknown(_));
+    let unknown = run.outcomes.iter().filter(|outcome| is_unknown(&outcome.verdict));
+    let checks: Vec<Property> = unknown.map(|outcome| outcome.property).collect();
+    // No stall excuses these, and they may be slow or run a program.
+    if checks.contains(&Property::INVARIANTS) || checks.contains(&Property::LINEARIZABLE) {
+        return false;
+    }
+    let mut punctual = run.execution.clone();
+    (punctual.lag, punctual.lost) = (Nanos::ZERO, 0);
+    let no_search = Budget { expired: &|| true, ..Budget::default() };
+    let outcomes = check(&Plan { checks, ..run.plan.clone() }, &punctual, &no_search);
+    !outcomes.iter().any(|outcome| is_unknown(&outcome.verdict))
+}
