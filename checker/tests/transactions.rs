@@ -82,3 +82,21 @@ fn lists_agree_with_the_definition() {
 fn registers_agree_with_the_definition() {
     check(Writes::Register, &[AnomalyKind::G1a]);
 }
+
+#[test]
+fn a_later_read_that_shows_the_order_of_appends_is_evidence() {
+    let transactions = [
+        (r#"[["append","k",1]]"#, r#"[["append","k",1]]"#),
+        (r#"[["append","k",2]]"#, r#"[["append","k",2]]"#),
+        (r#"[["r","k",null]]"#, r#"[["r","k",[2,1]]]"#),
+    ];
+    let events = transactions.iter().flat_map(|(call, result)| [("invoke", call), ("ok", result)]);
+    let text = String::from_iter(events.enumerate().map(|(time, (kind, value))| {
+        format!(r#"{{"time":{time},"process":0,"type":"{kind}","f":"txn","value":{value}}}"#) + "\n"
+    }));
+    let history = chaos_checker::read_jsonl(text.as_bytes()).unwrap();
+    let isolation = check_transactions(&history, Workload::ListAppend, &Budget::default()).unwrap();
+    let anomaly = isolation.broken().unwrap();
+    assert_eq!(anomaly.transactions.len(), 3);
+    assert!(anomaly.sentence.contains(", as T3 read"), "{}", anomaly.sentence);
+}

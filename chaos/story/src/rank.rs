@@ -1,9 +1,8 @@
 //! Scores each step by its relevance to the anchors, and by how much it says.
 
 use crate::graph::{Call, Graph, Kind, MILLISECOND, Step};
-use crate::words::{Key, Words, key, split, value};
+use crate::words::{Key, Words, key, value};
 use crate::{Source, Span, Style};
-use chaos_check::story::Outcome;
 use chaos_node::Nanos;
 use chaos_plan::facts::steps::{NO_TIMERS, TIMERS};
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -35,7 +34,6 @@ pub(crate) fn score(graph: &mut Graph<'_>) {
     raise_repetitions(graph);
     raise_last_packets(graph);
     raise_late_steps(graph, &foreign);
-    raise_later_read(graph);
     for step in graph.steps.iter_mut().filter(|step| step.is_anchor) {
         step.score = CERTAIN + 1.0;
     }
@@ -408,29 +406,4 @@ fn raise_late_steps(graph: &mut Graph<'_>, foreign: &[bool]) {
     for step in late {
         graph.steps[step].score = graph.steps[step].score.max(1.1);
     }
-}
-
-/// The order of the writes in a cycle of transactions may only show in a later read, after further faults.
-fn raise_later_read(graph: &mut Graph<'_>) {
-    if graph.violation.cycle.is_none() {
-        return;
-    }
-    let blamed = graph.calls.iter().filter(|call| call.is_blamed);
-    let written = String::from_iter(blamed.map(|call| format!("{} ", call.operation.input)));
-    let written = FxHashSet::from_iter(split(&written));
-    let shared = |call: &&Call| {
-        split(&call.operation.output.to_string()).filter(|word| written.contains(word)).count()
-    };
-    let later = graph
-        .calls
-        .iter()
-        .filter(|call| call.operation.call > graph.end && call.operation.outcome == Outcome::Ok);
-    let Some(last) = later.rev().max_by_key(shared).and_then(|call| call.last) else { return };
-    let past = graph.past().min(last);
-    for step in &mut graph.steps[past..last] {
-        if matches!(step.kind, Kind::Fault(_) | Kind::Start | Kind::Death([_, ..])) {
-            step.score = step.score.max(3.0);
-        }
-    }
-    graph.steps[last].score = 3.0;
 }

@@ -106,6 +106,12 @@ impl<'h> Log<'h> {
         &self.found[found.start as usize..found.end as usize]
     }
 
+    /// The acknowledged transactions that found this version.
+    pub(super) fn readers_of(&self, version: u32) -> impl Iterator<Item = u32> {
+        let finds = move |step: &Step| matches!(step, Step::Read { found, .. } if self.found(found).contains(&version));
+        self.acknowledged().filter(move |reader| self.steps(*reader).iter().any(finds))
+    }
+
     pub(super) fn version(&self, version: u32) -> &Version {
         &self.versions[version as usize]
     }

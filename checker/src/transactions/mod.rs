@@ -336,11 +336,21 @@ impl Check<'_> {
             |one: u32| transactions.iter().position(|other| *other == one).unwrap_or_default();
         let depend = |link: &Link| self.dependency(link, [place(link.from), place(link.to)]);
         let (links, mut cycle) = (cycle, Vec::from_iter(cycle.iter().map(depend)));
-        for (link, dependency) in
-            links.iter().zip(&mut cycle).filter(|(link, _)| link.kind & INFERRED != 0)
-        {
+        let returned = |one: &u32| self.log.operation(*one).ret;
+        let end = transactions.iter().filter_map(returned).max();
+        for (link, dependency) in links.iter().zip(&mut cycle) {
+            let is_inferred = link.kind & INFERRED != 0;
+            let witnesses = match link.relation() {
+                _ if is_inferred => infer::witnesses(self.log, self.reads, link),
+                // If only a later read shows the order, the anomaly was not complete before that.
+                Relation::Overwrote if self.log.workload == Workload::ListAppend => {
+                    let first = self.log.readers_of(link.version).min_by_key(returned);
+                    Vec::from_iter(first.filter(|reader| returned(reader) > end))
+                }
+                _ => continue,
+            };
             let mut names = Vec::new();
-            for one in infer::witnesses(self.log, self.reads, link) {
+            for one in witnesses {
                 let place = transactions
                     .iter()
                     .position(|known| *known == one)
@@ -350,7 +360,9 @@ impl Check<'_> {
                 }
                 names.push(format!("T{}", place + 1));
             }
-            if let Some((reader, between)) = names.split_first() {
+            if let ([reader], false) = (&*names, is_inferred) {
+                dependency.why += &format!(", as {reader} read");
+            } else if let Some((reader, between)) = names.split_first() {
                 let path =
                     String::from_iter(between.iter().flat_map(|name| [name, ", which followed "]));
                 dependency.why += &format!(
