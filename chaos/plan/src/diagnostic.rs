@@ -104,7 +104,7 @@ fn key_for_refusal(status: Option<u16>) -> String {
         Some(429 | 500..) => QUOTA.to_owned(),
         Some(403) => format!("{LOGIN}. {QUOTA}"),
         Some(status @ 400..) => format!(
-            "If that is right, as for a full cart, add `refused: [{status}]` to the client. {QUOTA}"
+            "If that is right, as for a full cart, add `refused: [{status}]` to the client. {QUOTA}. {LOGIN}"
         ),
         _ => format!(
             "If that is right, as for a full cart, list its reason in `refusals`. {QUOTA}. {LOGIN}"

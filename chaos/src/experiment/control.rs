@@ -5,6 +5,7 @@
 use super::lab::{Lab, Purpose};
 use crate::check::control::{self, Cause, Diagnosis};
 use crate::check::{Property, Violation, foremost};
+use crate::facts::probe::{Probe, Samples, Stage};
 use crate::finding::{Case, Signature};
 use crate::plan::Plan;
 use crate::plan::server::ClientRules;
@@ -27,5 +28,11 @@ pub async fn description(lab: Lab, run: Case) -> Option<Diagnosis> {
         return control::diagnose(&calm.plan, &calm.execution, foremost(&calm.outcomes)?);
     }
     calm.find(&Signature::Kind(violation.kind()))?;
-    Some(Diagnosis { cause: Cause::Exhausted, exchanges: Vec::new() })
+    (first_loss(&calm) == first_loss(&run))
+        .then(|| Diagnosis { cause: Cause::Exhausted, exchanges: Vec::new() })
+}
+
+fn first_loss(case: &Case) -> Option<Probe> {
+    let (_, samples) = Samples::of(&case.execution, Stage::Operations)?;
+    Some(samples.lost().first()?.probe.clone())
 }

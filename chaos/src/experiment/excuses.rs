@@ -8,7 +8,9 @@ use super::lab::{Context, Lab, Purpose};
 use super::vary::on_behalf_of;
 use super::{acceptance, jobs, terminal};
 use crate::check::control::{self, Refusal};
-use crate::check::{Outcome, Property, PropertyExt, Status, Verdict, Violation, is_final};
+use crate::check::{
+    NEVER_WRITTEN, Outcome, Property, PropertyExt, Status, Verdict, Violation, is_final,
+};
 use crate::diagnostic::Diagnostic;
 use crate::facts::notes::Note;
 use crate::facts::probe::{Probe, Samples, Stage};
@@ -17,7 +19,7 @@ use crate::finding::Case;
 use crate::plan::setup::SetupStep;
 use crate::plan::{ClientPlan, Plan, PlannedOperation};
 use chaos_checker::{Event, EventType};
-use chaos_node::{Nanos, NodeId};
+use chaos_node::{APIS, Nanos, NodeId, Op, Rng, Values};
 use std::collections::BTreeSet;
 
 pub(super) struct Excuse {
@@ -188,7 +190,9 @@ const MIN_AGE: Nanos = Nanos::from_secs(10);
 /// The violated properties whose evidence has old data, each with the age of that data when the cluster served again.
 fn old_data(case: &Case) -> impl Iterator<Item = (Property, Nanos)> {
     let (history, phases) = (&case.execution.history, case.execution.phases);
-    violations(case).filter_map(move |violation| {
+    // Expiry makes no value up.
+    let may_be_loss = |violation: &&Violation| violation.flaw != NEVER_WRITTEN;
+    violations(case).filter(may_be_loss).filter_map(move |violation| {
         let involved =
             Vec::from_iter(history.iter().filter(|event| violation.events.contains(&event.index)));
         // Evidence may have only the reads of a value, or only one read. That of repeated reads is their last round, and an
@@ -215,8 +219,8 @@ const REFUSAL: Excuse = Excuse {
     suspects: |run| if run.plan.target.server.is_some() { awaited(run) } else { Vec::new() },
     control: |run, context| {
         let Case { plan, execution, .. } = run;
-        let Refusal { since, .. } = control::refusal(execution)?;
-        let mut calm = with_burst(without_faults(run), run);
+        let Refusal { since, operation, .. } = control::refusal(execution)?;
+        let mut calm = with_burst(with_writes(without_faults(run), run, &operation), run);
         // A session may have expired during a slow restart. But the time of `idle` is a fault that the user has asked for.
         let idle = plan.all_faults().filter_map(|fault| match fault {
             Fault::Idle(idle) => Some(idle.time),
@@ -234,8 +238,10 @@ const REFUSAL: Excuse = Excuse {
     },
     explains: |run, calm| {
         let Refusal { operation, status, reason, .. } = control::refusal(&run.execution)?;
+        let other = control::refusal(&calm.execution).filter(|_| !awaited(calm).is_empty())?;
+        // A control whose final reads are refused never gets as far as the other operations.
         let is_alike =
-            !awaited(calm).is_empty() && control::refusal(&calm.execution)?.status == status;
+            other.status == status || [&operation, &calm.plan.read].contains(&&other.operation);
         is_alike.then(|| Explanation {
             reason: format!("`{operation}` is refused in a control without faults too: {reason}"),
             diagnostic: Some(Diagnostic::RefusedWithoutFaults { operation, status }),
@@ -243,6 +249,28 @@ const REFUSAL: Excuse = Excuse {
         })
     },
 };
+
+/// Adds as many writes of a kind as the run had. chaos also writes to see whether a cluster serves again, and that counts
+/// against a quota.
+fn with_writes(mut calm: Plan, Case { execution, .. }: &Case, f: &str) -> Plan {
+    const PAUSE: Nanos = Nanos::from_millis(10);
+    let server = calm.target.server.as_ref();
+    let api = APIS.iter().find(|api| server.is_some_and(|server| server.api == api.name));
+    let write = api.and_then(|api| api.operation(f)).filter(|known| !known.reads);
+    let (Some(write), Some(key)) = (write, calm.final_reads.first().cloned()) else { return calm };
+    let mut values = Values::new(calm.nodes, 1).above(calm.baseline.values_above * 2);
+    let (mut rng, mut operations) = (Rng::stream(calm.seed, "writes"), Vec::new());
+    let calls = execution.history.iter().filter(|it| it.kind == EventType::Invoke && it.f == f);
+    let probes = Samples::of(execution, Stage::Operations).map_or(0, |(_, it)| it.writes as usize);
+    for _ in 0..calls.count() + probes {
+        let value = (write.argument)(&mut values, &mut rng);
+        let op = Op { f: f.to_owned(), key: key.clone(), value };
+        operations.push(PlannedOperation { at: calm.duration, op, ..calm.read_of(&key) });
+        calm.duration += PAUSE;
+    }
+    calm.clients.push(ClientPlan { operations });
+    calm
+}
 
 /// Adds the requests that faults cause: checks of health, retries, and those that queue up at a paused node and then arrive
 /// at once.

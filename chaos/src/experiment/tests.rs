@@ -271,7 +271,7 @@ fn a_refusal_is_blamed_on_the_faults_only_if_its_control_passes() {
         execution.record(
             time,
             NodeId(1),
-            Samples { stage, began: time, settled: time, before, after, unfinished },
+            Samples { stage, began: time, settled: time, before, after, unfinished, writes: 0 },
         );
         execution
     }
@@ -306,7 +306,8 @@ fn lost_concurrency_is_blamed_only_if_its_control_keeps_it() {
         let [before, after] = [Ok(()), result]
             .map(|result| vec![Sample::new(Probe::Concurrent(8), NodeId(1), result)]);
         let (time, stage, unfinished) = (execution.phases.end, Stage::Operations, [].into());
-        let samples = Samples { stage, began: time, settled: time, before, after, unfinished };
+        let samples =
+            Samples { stage, began: time, settled: time, before, after, unfinished, writes: 0 };
         execution.record(time, NodeId(1), samples);
         execution
     }

@@ -14,12 +14,20 @@ PORT = int(os.environ["CHAOS_PORT"])
 
 def serve(operation, value=None):
     requests.append(time.monotonic())
+    if operation == "renew" and has_restarted and "never-renews" in HABITS:
+        return 500, "no such session"
+    if "grants" in HABITS:
+        return 200, "true"
     if "leads" in HABITS and os.environ["CHAOS_ID"] != "n1":
         return 421, "not the leader"
     if "hangs" in HABITS and len(requests) > 60:
         time.sleep(1e6)
     if "quota" in HABITS and len(requests) > 25:
         return 429, "no requests left"
+    if value and "fills" in HABITS and len(os.listdir()) > 40:
+        return 507, "no space left in the plan"
+    if value and "fills" in HABITS:
+        Path(value).touch()
     if value and has_restarted and "fails" in HABITS and len(requests) % 5:
         return 500, "internal error"
     if value and time.time() < leased_until:

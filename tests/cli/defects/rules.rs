@@ -14,7 +14,7 @@ fn register(habits: &str, keys: &str, flags: &str) -> Ended {
 #[test(slow, needs(Kernel, Python))]
 fn one_success_among_failures_is_no_recovery() {
     register("", RESTART, "").code(0);
-    says(&register("fails", RESTART, "").code(1), "`put` succeeded several times in a row at n1");
+    says(&register("fails", RESTART, "").code(1), "An operation keeps failing");
 }
 
 #[test(slow, needs(Kernel, Python))]
@@ -35,6 +35,29 @@ fn the_baseline_does_not_use_up_a_quota() {
     let keys = &format!("{RESTART}\nrecovery: 2s");
     register("quota", keys, "").code(0);
     says(&register("quota forgets", keys, "").code(1), "lost-write");
+}
+
+#[test(slow, needs(Kernel, Python))]
+fn a_quota_that_the_load_uses_up_is_no_violation() {
+    let steps = "steps: [wait: 2s, kill: { nodes: [n1] }, start: { nodes: [n1] }]";
+    let keys = format!("nodes: 1\nkeys: 1\nclients: 2\nrecovery: 2s\n{steps}");
+    says(&register("fills", &keys, "").code(2), "unknown[refused-without-faults]");
+}
+
+#[test(slow, needs(Kernel, Python))]
+fn a_renewal_must_work_again() {
+    let client = "{ http: { acquire: 'GET /acquire/${value}', release: 'GET /release/${value}', \
+                  renew: 'GET /renew/${value}', holder: 'GET /get' } }";
+    let steps = "steps: [kill: { nodes: [n1] }, start: { nodes: [n1] }]";
+    let lock = |habits: &str| {
+        let target = format!(
+            "{{ run: /usr/bin/python3 -S rules.py {habits}, api: lock, client: {client} }}"
+        );
+        let keys = "nodes: 1\nkeys: 1\nlease: 1s\nrecovery: 2s\nchecks: [recovery]";
+        run(&format!("target: {target}\n{keys}\n{steps}"), "--exact")
+    };
+    lock("grants").code(0);
+    says(&lock("grants never-renews").code(1), "`renew` succeeded");
 }
 
 #[test(slow, needs(Kernel, Python))]

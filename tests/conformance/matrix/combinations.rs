@@ -26,9 +26,8 @@ pub(super) fn trials(arguments: &Arguments) -> Vec<libtest_mimic::Trial> {
             Ok(hold(seeds.clone())?)
         })
     };
-    let only: Option<u64> = std::env::var("ONLY").ok().map(|it| it.parse().unwrap());
     let mut all = vec![
-        trial("some_combinations", Tier::Quick, only.map_or(0..300, |it| it..it + 1)),
+        trial("some_combinations", Tier::Quick, 0..300),
         trial("combinations_below_5000", Tier::Slow, 0..5000),
         trial("combinations_from_5000", Tier::Slow, 5000..10_000),
     ];
@@ -48,29 +47,19 @@ fn campaign(seed: u64) -> Check {
     home.write("service.py", include_str!("service.py"));
     home.write("traits.json", &serde_json::to_string(&traits).unwrap());
     home.write("w.yaml", &traits.workload("exec /usr/bin/python3 -S service.py"));
-    if let Ok(dump) = std::env::var("DUMP") {
-        std::process::Command::new("cp")
-            .arg("-r")
-            .arg(home.path())
-            .arg(format!("{dump}/{seed}"))
-            .status()
-            .unwrap();
-        return Ok(());
-    }
-    let ended =
-        home.uncached("run w.yaml --exact -n auto --fail-fast --no-shrink -j 1 --seed 1", &[]);
-    println!("{traits:?}\n{ended}");
-    // Writes that fail at first are not required to be reliable, and only a write can meet a full disk at once.
-    let is_hidden = match traits.defect {
-        Some(Defect::FailsMostWrites) => traits.refuses_every.is_some(),
-        Some(Defect::Deadlocks) => traits.writes_behind,
-        _ => false,
+    // Writes that fail without a fault are not required to be reliable, and only a write can meet a full disk at once.
+    let is_hidden = traits.quota.is_some()
+        || (traits.defect == Some(Defect::FailsMostWrites) && traits.refuses_every.is_some())
+        || (traits.defect == Some(Defect::Deadlocks) && traits.writes_behind);
+    // A whole list takes minutes if nothing ends it. `hold` samples its later plans.
+    let (runs, codes): (_, &[i32]) = match traits.defect {
+        None => ("4", &[0, 2]),
+        Some(_) if is_hidden => ("4", &[0, 1, 2]),
+        Some(_) => ("auto", &[1, 2]),
     };
-    let codes: &[i32] = match traits.defect {
-        None => &[0, 2],
-        Some(_) if is_hidden => &[0, 1, 2],
-        Some(_) => &[1, 2],
-    };
+    let command = format!("run w.yaml --exact -n {runs} --fail-fast --no-shrink -j 1 --seed 1");
+    let ended = home.uncached(&command, &[]);
+    println!("seed {seed}: {}: {traits:?}", ended.status);
     ensure!(ended.status.code().is_some_and(|code| codes.contains(&code)), "{traits:?}: {ended}");
     Ok(())
 }
@@ -156,9 +145,6 @@ fn hold(seeds: Range<u64>) -> Check {
         let plan = Rng::stream(seed, "plan").pick(plans).unwrap().clone();
         let (run, service) = execute(workload, &traits, plan);
         let has_effect = took_effect(&traits, &run, &service);
-        if std::env::var("ONLY").is_ok() {
-            dump(&run);
-        }
         let case = examined(workload, &traits, run);
         let found = status(&case);
         *counts.entry((traits.defect.is_some(), has_effect, found)).or_insert(0) += 1;
@@ -182,28 +168,4 @@ fn hold(seeds: Range<u64>) -> Check {
         "{counts:?}"
     );
     Ok(())
-}
-
-fn dump(run: &Case) {
-    println!("{:?} {:?} {:?}", run.plan.lineage, run.execution.phases, run.execution.script);
-    for f in &run.execution.faults {
-        println!("{} {:?} {:?}", f.what, f.applied, f.ended);
-    }
-    for (s, p) in &run.execution.facts.entries {
-        println!("{} {p:?}", s.time);
-    }
-    for e in &run.execution.history {
-        println!(
-            "H {} {} c{} {:?} {} {:?} {} {:?}",
-            e.index,
-            e.time.0 / 1000000,
-            e.process,
-            e.kind,
-            e.f,
-            e.node,
-            e.value,
-            e.error
-        );
-    }
-    println!("{:?}", run.outcomes);
 }

@@ -133,7 +133,15 @@ fn execute(plan: &Plan, story: &str) -> Recorded {
     execution.record(
         end,
         NodeId(1),
-        Samples { stage: Stage::Election, began, settled: end, before, after, unfinished },
+        Samples {
+            stage: Stage::Election,
+            began,
+            settled: end,
+            before,
+            after,
+            unfinished,
+            writes: 0,
+        },
     );
     execution
 }

@@ -24,7 +24,7 @@ class Service:
         self.has_restarted = BEAT.exists()
         self.log = LOG.open("ab+", buffering=0)
         self.data, self.offset, self.last_job = {}, 0, None
-        self.requests = self.writes = self.backs_off_until = self.banned_until = 0
+        self.requests = self.writes = self.accepted = self.backs_off_until = self.banned_until = 0
         self.tokens, self.filled, self.saved_size = 100, time.monotonic(), 0
         self.seen = float(BEAT.read_text() or "inf") if self.has_restarted else time.monotonic()
         if self.has_restarted and IS_FIRST:
@@ -50,7 +50,7 @@ class Service:
             if kind == "write":
                 key, element, value, date = rest
                 self.data.setdefault(key, {}).setdefault(element, []).append((self.offset, value, date))
-                self.last_job = value
+                self.last_job, self.accepted = value, self.accepted + 1
             elif kind == "reset":
                 for versions in (versions for elements in self.data.values() for versions in elements.values()):
                     versions[:] = [version for version in versions if version[0] <= rest[0]]
@@ -122,6 +122,8 @@ class Service:
         is_leased = operation != "submit" and any(time.time() < lease[0][2] for lease in leases)
         if is_leased or (TRAITS["refuses_every"] and self.requests % TRAITS["refuses_every"] == 0):
             return 503, "busy"
+        if TRAITS["quota"] and self.accepted >= TRAITS["quota"]:
+            return 403, "no writes left"
         if DEFECT == "FailsMostWrites" and self.has_restarted and self.writes % 5:
             return 500, "internal error"
         if not TRAITS["writes_behind"] and not has_room():

@@ -54,6 +54,8 @@ pub(super) struct Traits {
     /// It refuses each write whose number among all requests is a multiple of this.
     pub refuses_every: Option<u64>,
     pub defect: Option<Defect>,
+    /// It accepts only so many writes.
+    pub quota: Option<u64>,
 }
 
 impl Traits {
@@ -74,6 +76,7 @@ impl Traits {
             writes_behind: maybe(&[1]).is_some() && api != Api::Submit,
             refuses_every: maybe(&[3, 7, 10]),
             defect: None,
+            quota: None,
         };
         let defects = [
             Defect::Forgets,
@@ -84,6 +87,7 @@ impl Traits {
             Defect::HangsUnderLoad,
         ];
         traits.defect = rng.pick(&defects).copied().filter(|_| rng.below(2) == 0);
+        traits.quota = Some(100).filter(|_| rng.below(6) == 0);
         traits
     }
 
@@ -138,6 +142,7 @@ pub(super) struct Service {
     banned_until: Nanos,
     requests: u64,
     writes: u64,
+    accepted: u64,
     has_restarted: bool,
     /// Whether the last response lacked an old entry that a defect has lost.
     shows_loss: bool,
@@ -149,7 +154,7 @@ pub(super) struct Service {
     pub hung_at: Option<Nanos>,
 }
 
-/// The time in which the quota allows one request, and 100 of them.
+/// The time in which the rate limit allows one request, and 100 of them.
 const REQUEST: Nanos = Nanos(2_500_000);
 const BURST: Nanos = Nanos(100 * REQUEST.0);
 
@@ -174,6 +179,7 @@ impl Service {
             banned_until,
             requests: 0,
             writes: 0,
+            accepted: 0,
             has_restarted: false,
             shows_loss: false,
             has_shown_loss: false,
@@ -299,6 +305,8 @@ impl Service {
             || (date < self.leased_until && self.traits.api != Api::Submit)
         {
             return Err(503);
+        } else if self.traits.quota.is_some_and(|quota| self.accepted >= quota) {
+            return Err(403);
         } else if self.has(Defect::FailsMostWrites)
             && self.has_restarted
             && !self.writes.is_multiple_of(5)
@@ -308,6 +316,7 @@ impl Service {
             self.node(node).hangs = self.has(Defect::Deadlocks);
             return Err(507);
         }
+        self.accepted += 1;
         let element = if self.traits.api == Api::Kv { Value::Nil } else { op.value.clone() };
         self.lost.remove(&(op.key.clone(), element.clone()));
         self.data.insert((op.key.clone(), element), (op.value.clone(), date));

@@ -27,7 +27,7 @@ pub(crate) enum Anomaly {
 pub(crate) const NAMES: [&str; 4] = ["stale-read", "lost-write", "lost-update", "duplicate"];
 pub(crate) const UNCLASSIFIED: &str = "unclassified";
 /// The checker's flaw for a corrupt value. An unclassified history cannot be this, so it is not among the names.
-pub(crate) const NEVER_WRITTEN: &str = "value-never-written";
+pub const NEVER_WRITTEN: &str = "value-never-written";
 
 pub(crate) fn lacks_write(name: &str) -> bool {
     let [stale_read, lost_write, lost_update, _] = NAMES;

@@ -57,7 +57,10 @@ pub fn refusal(execution: &Recorded) -> Option<Refusal> {
     let mut first = None;
     for loss in lost {
         match (loss.probe.clone(), loss.outcome.clone()) {
-            (Probe::Succeeds(operation), Outcome::Refused { status, reason }) => {
+            (
+                Probe::Succeeds(operation) | Probe::Reliable(operation),
+                Outcome::Refused { status, reason },
+            ) => {
                 first.get_or_insert(Refusal { operation, status, reason, since });
             }
             (Probe::ShowsWrites, _) => {}

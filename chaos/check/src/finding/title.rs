@@ -1,6 +1,7 @@
 //! The title of a finding: "Lost write after the leader n3 was partitioned".
 
 use super::needs::{Class, Classifier, Need, strongest};
+use crate::check::is_final;
 use crate::check::{Property, Violation};
 use chaos_consensus::promises;
 use chaos_node::{Nanos, NodeId};
@@ -8,6 +9,7 @@ use chaos_plan::faults::{
     disk, kill, links, partition, pause, power_cut, recreate, slow, slow_link, terminate, upgrade,
     wipe,
 };
+use chaos_plan::plan::AllowedLoss;
 use chaos_plan::plan::Plan;
 use chaos_property::{Execution, FaultRecord, ScriptEnd, ScriptFailure, Timeline};
 use serde::{Deserialize, Serialize};
@@ -74,6 +76,11 @@ pub(super) fn headline_in_run(violation: &Violation, plan: &Plan, execution: &Ex
     {
         plan.target.names().apply(&mut headline);
         headline
+    } else if plan.allowed_loss == Some(AllowedLoss::Messages)
+        && AllowedLoss::Messages.weakens(violation.property)
+        && !is_final(violation)
+    {
+        "New messages or jobs no longer arrive".to_owned()
     } else if violation.property.is_general() {
         plan.target.vocabulary().apply(&headline(violation))
     } else {

@@ -95,7 +95,11 @@ fn hide_in_fact(payload: &mut Payload, secrets: &[String]) {
         Payload::Note(Note::Comparison(Comparison { loss, operations: _ })) => {
             if let Some(Loss { probe, reason, node: _ }) = loss {
                 texts.push(reason);
-                if let Probe::Succeeds(name) | Probe::Process(name) | Probe::Test(name) = probe {
+                if let Probe::Succeeds(name)
+                | Probe::Reliable(name)
+                | Probe::Process(name)
+                | Probe::Test(name) = probe
+                {
                     texts.push(name);
                 }
             }

@@ -194,7 +194,7 @@ fn is_get(read: &String) -> bool {
 }
 
 #[allow(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
-fn is_unnamed(rules: &u32) -> bool {
+pub(crate) fn is_unnamed(rules: &u32) -> bool {
     *rules == 0
 }
 

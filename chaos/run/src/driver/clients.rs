@@ -280,6 +280,11 @@ impl<'a> Driver<'a> {
             if !(is_other && (done.kind == EventType::Ok || is_response)) {
                 self.surveyed(&op, done);
             }
+        } else if self.is_surveying()
+            && let (Some(survey), Some(follow_up)) =
+                (&mut self.survey, &self.clients[index].follow_up)
+        {
+            survey.record_follow_up(&follow_up.op, done, self.status);
         }
         let is_recording = self.is_recording();
         let client = &mut self.clients[index];

@@ -257,6 +257,7 @@ impl<'a> Driver<'a> {
                 lease: plan.lease,
                 clients: plan.clients.len(),
                 drains: plan.checks.contains(&Property::LOCK_LIVENESS),
+                tries_renewal: plan.lease.is_some() && plan.baseline.streak > 0,
                 releases_by_id: plan.target.releases_by_id(),
                 // Plans of earlier releases have neither check.
                 defers_releases: [Property::MUTUAL_EXCLUSION, Property::LOCK_LIVENESS]

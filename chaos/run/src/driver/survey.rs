@@ -50,6 +50,8 @@ struct Round {
     queue: VecDeque<(NodeId, &'static Operation)>,
     streak: Streak,
     pass: Pass,
+    /// The number of writes that succeeded, and the values of those that reads can show.
+    writes: u32,
     written: Vec<Value>,
     /// The first value of a counter at each node. Its additions are all alike, so it shows them by growing.
     sums: BTreeMap<NodeId, i64>,
@@ -166,8 +168,10 @@ impl<'a> Survey<'a> {
     pub(super) fn is_restored(&mut self) -> bool {
         let Round { pass, restored, .. } = &mut self.round;
         for (probe, before) in &self.baseline {
-            if lost(before, &pass[probe]).is_empty() {
-                restored.entry(probe.clone()).or_insert_with(|| pass[probe].clone());
+            // A pass may have no occasion for a follow-up.
+            let after = pass.get(probe).map_or(&[][..], |samples| samples);
+            if lost(before, after).is_empty() {
+                restored.entry(probe.clone()).or_insert_with(|| after.to_vec());
             }
         }
         restored.len() == self.baseline.len()
@@ -179,6 +183,7 @@ impl<'a> Survey<'a> {
         let Some(&(node, operation)) = self.round.queue.front() else { return };
         let refusal = declared_refusal(self.plan, done, status).map(|kind| (operation.f, kind));
         let is_ok = done.kind == EventType::Ok;
+        self.round.writes += u32::from(is_ok && !operation.reads);
         if !self.round.follows_faults {
             self.served.extend(is_ok.then_some((node, operation.f)));
             if let Some(refusal) = refusal.clone() {
@@ -226,6 +231,29 @@ impl<'a> Survey<'a> {
             || streak.failures.len() > usize::from(streak.has_responded && !*tries_once)
         {
             self.end_trial();
+        }
+    }
+
+    /// Takes the result of an operation that only follows another, such as `ack` or `release`. A node may rightly reject it,
+    /// as after the end of a lease.
+    pub(super) fn record_follow_up(&mut self, op: &Op, done: &Completion, status: Option<u16>) {
+        let has_response = std::mem::take(&mut self.has_response);
+        if self.plan.baseline.operations.contains(&op.f) {
+            return;
+        }
+        let reason = done.error.clone().unwrap_or_default();
+        let outcome = match done.kind {
+            EventType::Ok => Outcome::Works,
+            EventType::Fail if has_response && done.setback.is_none() => Outcome::Works,
+            _ if has_response => Outcome::of_error(self.plan, &reason, status),
+            _ => Outcome::Fails(reason),
+        };
+        // Any node will do, so the pass has one sample, which works if any request did.
+        let probe = Probe::Succeeds(op.f.clone());
+        if successes(&self.round.pass, &probe) == 0 {
+            let before = self.baseline.get(&probe).and_then(|samples| samples.first());
+            let node = before.map_or(done.node, |sample| sample.node);
+            self.round.pass.insert(probe.clone(), vec![Sample { probe, node, outcome }]);
         }
     }
 
@@ -281,7 +309,8 @@ impl<'a> Survey<'a> {
         pass.extend(self.round.restored.clone());
         let [before, after] =
             [&self.baseline, &pass].map(|all| all.values().flatten().cloned().collect());
-        Samples { before, after, ..Samples::new(Stage::Operations, self.round.began, now) }
+        let Round { began, writes, .. } = self.round;
+        Samples { before, after, writes, ..Samples::new(Stage::Operations, began, now) }
     }
 }
 

@@ -77,6 +77,8 @@ pub struct LockTerms {
     pub releases_by_id: bool,
     /// Whether a client goes on acquiring locks while its release is refused. A lock may refuse a former owner for ever.
     pub defers_releases: bool,
+    /// Whether the reader renews each lock that it gets, to show that renewals work.
+    pub tries_renewal: bool,
 }
 
 /// A client without a response to its release tries that again instead of its next `acquire`, unless the lock expires.
@@ -141,19 +143,26 @@ impl Owners {
         Step::Send(release, Route::AsPlanned)
     }
 
+    fn tries_renewal(&self, client: usize) -> bool {
+        self.terms.tries_renewal && client > self.terms.clients
+    }
+
     /// What an owner does after its first moment. That depends only on its name, so shrinking does not change it.
     fn tenure(&self, client: usize, Op { key, value, .. }: &Op) -> VecDeque<Step> {
+        let renew = || {
+            Vec::from_iter(
+                self.renews.then(|| Step::Send(operation(RENEW, key, value), Route::AsPlanned)),
+            )
+        };
+        if self.tries_renewal(client) {
+            return renew().into();
+        }
         // One client always contends.
         let (Some(lease), true) = (self.terms.lease, (1..self.terms.clients).contains(&client))
         else {
             return VecDeque::new();
         };
         let quarters = |count| vec![Step::Wait(lease / 4); count];
-        let renew = || {
-            Vec::from_iter(
-                self.renews.then(|| Step::Send(operation(RENEW, key, value), Route::AsPlanned)),
-            )
-        };
         match Rng::stream(0, &value.plain()).below(8) {
             0 => quarters(3),
             1 => [quarters(2), renew(), quarters(3)].concat(),
@@ -269,7 +278,7 @@ impl Workflow for Owners {
                     turn.disconnects = true;
                     return Step::Done;
                 }
-                Some(step) if !turn.is_healed => (Owner::Holding(release, steps), step),
+                Some(step) if !turn.is_healed || self.tries_renewal(turn.client) => (Owner::Holding(release, steps), step),
                 _ => return self.release(turn.client, release),
             },
             (Some(Owner::Releasing(release)), Outcome::NotExecuted)

@@ -180,13 +180,16 @@ pub struct Samples {
     /// The nodes that did not get their time, because another one crashed or the stage does not concern them.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub unfinished: BTreeSet<NodeId>,
+    /// How many of its writes succeeded after the faults. The history may lack them.
+    #[serde(default, skip_serializing_if = "crate::plan::is_unnamed")]
+    pub writes: u32,
 }
 
 impl Samples {
     /// A record without samples.
     pub fn new(stage: Stage, began: Nanos, settled: Nanos) -> Samples {
         let (before, after, unfinished) = Default::default();
-        Samples { stage, began, settled, before, after, unfinished }
+        Samples { stage, began, settled, before, after, unfinished, writes: 0 }
     }
 
     pub fn all(execution: &Recorded) -> impl Iterator<Item = (&Stamp, Samples)> {
@@ -220,6 +223,7 @@ impl Samples {
             before,
             after,
             unfinished: unfinished.iter().copied().collect(),
+            writes: 0,
         };
         let mut execution = Recorded::default();
         execution.phases.healed = Some(began);
