@@ -440,7 +440,7 @@ impl<'a> Driver<'a> {
         self.follow(client, todo, is_response);
     }
 
-    /// Tells the survey, the script and the record of refusals how a node has treated a request.
+    /// Reports to the survey, the script and the record of refusals how a node has treated a request.
     fn note_response(&mut self, client: usize, attempt: &Attempt) {
         let Some(node) = self.clients[client].asked.take() else { return };
         let has_responded =

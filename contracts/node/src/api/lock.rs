@@ -278,7 +278,9 @@ impl Workflow for Owners {
                     turn.disconnects = true;
                     return Step::Done;
                 }
-                Some(step) if !turn.is_healed || self.tries_renewal(turn.client) => (Owner::Holding(release, steps), step),
+                Some(step) if !turn.is_healed || self.tries_renewal(turn.client) => {
+                    (Owner::Holding(release, steps), step)
+                }
                 _ => return self.release(turn.client, release),
             },
             (Some(Owner::Releasing(release)), Outcome::NotExecuted)

@@ -96,7 +96,7 @@ impl Cluster {
         self.record(NodeId(1), Note::Diagnostic(diagnostic));
     }
 
-    /// Tells the world whether the run is in overtime, and ends that if the world has asked for it. Returns whether it has.
+    /// Reports to the world whether the run is in overtime, and ends that if the world has asked for it. Returns whether it has.
     pub(super) fn share_overtime(&mut self, driver: &mut Driver<'_>) -> bool {
         if self.overtime.is_cancelled() {
             driver.end_overtime();
