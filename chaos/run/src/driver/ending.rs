@@ -145,7 +145,7 @@ impl Driver<'_> {
         let is_over = attempted >= self.wait.usual;
         match outlook {
             Outlook::Misdescribed(reason) if is_over => {
-                self.commands.push_back(Command::GiveUp(reason))
+                self.commands.push_back(Command::GiveUp(reason));
             }
             Outlook::UsualTimeOnly if is_over => self.record_samples(samples),
             Outlook::Hopeless => self.record_samples(samples),
