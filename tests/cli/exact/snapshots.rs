@@ -162,9 +162,9 @@ fn a_boot_that_does_not_serve_fails_only_its_own_seed() {
         fs::read_to_string(home.campaign("first").join("runs/40/nodes/n1/stderr.log")).unwrap();
     luck(log.lines().next().unwrap());
     share_boot(&home, 40..43);
-    ended(&mut run(&home, "out", "40", "3")).code(2);
+    ended(&mut run(&home, "out", "40", "3")).code(1);
     let statuses: Vec<_> = outcomes(&home, "out").into_values().map(|run| run[0].clone()).collect();
-    assert_eq!(statuses, ["unknown", "valid", "valid"]);
+    assert_eq!(statuses, ["invalid", "valid", "valid"]);
 }
 
 #[test(slow, needs(Kernel))]
