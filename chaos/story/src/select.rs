@@ -139,7 +139,10 @@ fn arrange(graph: &mut Graph<'_>, best: &[usize], is_last: bool) -> Vec<Row> {
         let mut row = rows::row(graph, group);
         let hidden = hidden(graph, next..group[0], &chosen);
         let duration = hidden.time.end.saturating_sub(hidden.time.start);
-        if hidden.count > 40 || (hidden.count > 12 && duration > MILLISECOND * 120) {
+        // The time that the baseline takes says nothing.
+        let last = graph.steps[..group[0]].last().map(|step| step.time);
+        let is_long = duration > MILLISECOND * 120 && last > graph.run.execution.phases.ready;
+        if hidden.count > 40 || (hidden.count > 12 && is_long) {
             rows.push(summary::fold(graph, hidden, is_last));
         } else {
             row.hidden = hidden;
