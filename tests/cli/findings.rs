@@ -243,10 +243,12 @@ fn half_a_fix_fails_a_verification_and_a_whole_one_states_its_limits() {
     let folder = home.campaign("again").join(regression["findings"][0]["folder"].as_str().unwrap());
     assert!(fs::read_to_string(folder.join("trials.jsonl")).unwrap().contains("original-plan"));
     let half = home.uncached(command, &[]).code(1);
-    // On a busy machine shrinking may not finish, but it still saves a counterexample.
-    for text in
-        ["✗ not fixed", "The counterexample passes now", "/shrunk --exact", "id linearizable/"]
-    {
+    for text in [
+        "✗ not fixed",
+        "The counterexample passes now",
+        "smallest counterexample so far: 1 fault and 1 node",
+        "id linearizable/",
+    ] {
         assert!(half.words().contains(text), "{half}");
     }
     let [refuted, shrinking] =

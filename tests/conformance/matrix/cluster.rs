@@ -173,7 +173,11 @@ impl Cluster<'_> {
                 Command::GiveUp(reason) => self.recorded.trouble = Some(reason),
                 Command::Record(node, fact) => self.recorded.record(self.now, node, *fact),
                 Command::Completed { event: Some(_), .. } => self.model.recorded(),
-                _ => {}
+                Command::Note(..)
+                | Command::Completed { .. }
+                | Command::Disconnect { .. }
+                | Command::FindListener(_)
+                | Command::FindViolation => {}
             }
         }
     }

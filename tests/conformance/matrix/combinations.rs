@@ -47,18 +47,11 @@ fn campaign(seed: u64) -> Check {
     home.write("service.py", include_str!("service.py"));
     home.write("traits.json", &serde_json::to_string(&traits).unwrap());
     home.write("w.yaml", &traits.workload("exec /usr/bin/python3 -S service.py"));
-    // Writes that fail without a fault are not required to be reliable, and only a write can meet a full disk at once.
-    let is_hidden = traits.quota.is_some()
-        || (traits.defect == Some(Defect::FailsMostWrites) && traits.refuses_every.is_some())
-        || (traits.defect == Some(Defect::Deadlocks) && traits.writes_behind);
-    // A whole list takes minutes if nothing ends it. `hold` samples its later plans.
-    let (runs, codes): (_, &[i32]) = match traits.defect {
-        None => ("4", &[0, 2]),
-        Some(_) if is_hidden => ("4", &[0, 1, 2]),
-        Some(_) => ("auto", &[1, 2]),
-    };
-    let command = format!("run w.yaml --exact -n {runs} --fail-fast --no-shrink -j 1 --seed 1");
-    let ended = home.uncached(&command, &[]);
+    // A program that writes behind has no write that could deadlock on a full disk.
+    traits.defect.take_if(|defect| *defect == Defect::Deadlocks && traits.writes_behind);
+    let codes: &[i32] = if traits.defect.is_some() { &[1, 2] } else { &[0, 2] };
+    let ended =
+        home.uncached("run w.yaml --exact -n auto --fail-fast --no-shrink -j 1 --seed 1", &[]);
     println!("seed {seed}: {}: {traits:?}", ended.status);
     ensure!(ended.status.code().is_some_and(|code| codes.contains(&code)), "{traits:?}: {ended}");
     Ok(())

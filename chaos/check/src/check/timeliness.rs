@@ -279,3 +279,27 @@ fn with_drain_deadline(mut verdict: Verdict, plan: &Plan, execution: &Recorded) 
         _ => verdict,
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use crate::testing::{invalid, is_unknown, judge, plan};
+    use chaos_node::Nanos;
+    use chaos_property::{Definition, Execution, OVERLOADED, Verdict};
+
+    #[test]
+    fn a_busy_machine_excuses_a_targets_own_property_only_if_it_is_timed() {
+        static TIMED: Definition = Definition {
+            name: "own",
+            about: "",
+            demands: "",
+            source: "",
+            timed: true,
+            check: |_| Verdict::refuted("late", "too late".to_owned(), Vec::new()),
+        };
+        static UNTIMED: Definition = Definition { timed: false, ..TIMED };
+        let busy = Execution { lag: Nanos::from_millis(300), ..Execution::default() };
+        is_unknown(&judge(&TIMED, &plan(), &busy), OVERLOADED);
+        invalid(judge(&TIMED, &plan(), &Execution::default()));
+        invalid(judge(&UNTIMED, &plan(), &busy));
+    }
+}
