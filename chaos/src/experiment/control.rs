@@ -2,10 +2,10 @@
 //!
 //! [`check::control`](crate::check::control) makes the plan, and reads the cause from its history. The verdict stays.
 
+use super::excuses::first_loss;
 use super::lab::{Lab, Purpose};
 use crate::check::control::{self, Cause, Diagnosis};
 use crate::check::{Property, Violation, foremost};
-use crate::facts::probe::{Probe, Samples, Stage};
 use crate::finding::{Case, Signature};
 use crate::plan::Plan;
 use crate::plan::server::ClientRules;
@@ -30,9 +30,4 @@ pub async fn description(lab: Lab, run: Case) -> Option<Diagnosis> {
     calm.find(&Signature::Kind(violation.kind()))?;
     (first_loss(&calm) == first_loss(&run))
         .then(|| Diagnosis { cause: Cause::Exhausted, exchanges: Vec::new() })
-}
-
-fn first_loss(case: &Case) -> Option<Probe> {
-    let (_, samples) = Samples::of(&case.execution, Stage::Operations)?;
-    Some(samples.lost().first()?.probe.clone())
 }

@@ -366,7 +366,11 @@ const CONCURRENCY: Excuse = Excuse {
 };
 
 fn has_lost_concurrency(case: &Case) -> bool {
-    Samples::of(&case.execution, Stage::Operations).is_some_and(|(_, samples)| {
-        samples.lost().first().is_some_and(|loss| matches!(loss.probe, Probe::Concurrent(_)))
-    })
+    matches!(first_loss(case), Some(Probe::Concurrent(_)))
+}
+
+/// The first thing of the baseline that no longer works.
+pub(super) fn first_loss(case: &Case) -> Option<Probe> {
+    let (_, samples) = Samples::of(&case.execution, Stage::Operations)?;
+    Some(samples.lost().first()?.probe.clone())
 }

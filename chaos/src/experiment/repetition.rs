@@ -32,21 +32,23 @@ pub(super) fn with_fewer_probes(run: &Case) -> Option<Plan> {
     let baseline = &run.plan.baseline;
     let probes = baseline.operations.len() * baseline.streak as usize
         + 3 * usize::from(baseline.concurrency.unwrap_or(0));
+    if run.status() != Status::Unknown || run.plan.operations().count() >= probes {
+        return None;
+    }
     let ready = run.execution.phases.ready?;
     let has_error =
         run.execution.history.iter().any(|event| event.time.0 >= ready.0 && event.error.is_some());
     let mut plan = run.plan.clone();
     (plan.baseline.streak, plan.baseline.concurrency) = (0, None);
-    (run.status() == Status::Unknown && has_error && run.plan.operations().count() < probes)
-        .then_some(plan)
+    has_error.then_some(plan)
 }
 
 /// A node that exits in this first boot, and serves in another, has crashed. One that always exits is described wrongly.
 pub(super) async fn after_boot(lab: &Lab, mut run: Case) -> Case {
-    let Some(exited) = boot_samples(&run, false).first().copied() else { return run };
     if run.status() != Status::Unknown || !run.plan.checks.contains(&Property::NO_CRASH) {
         return run;
     }
+    let Some(exited) = boot_samples(&run, false).first().copied() else { return run };
     let (clients, checks, duration) = (Vec::new(), Vec::new(), Nanos::from_millis(100));
     let plan = Plan { clients, checks, duration, ..without_faults(&run.plan) };
     let mut boots = lab.series(Purpose::AnotherBoot, BOOTS, move |number| {

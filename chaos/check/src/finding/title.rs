@@ -1,16 +1,14 @@
 //! The title of a finding: "Lost write after the leader n3 was partitioned".
 
 use super::needs::{Class, Classifier, Need, strongest};
-use crate::check::is_final;
-use crate::check::{Property, Violation};
+use crate::check::{Property, Violation, is_final};
 use chaos_consensus::promises;
 use chaos_node::{Nanos, NodeId};
 use chaos_plan::faults::{
     disk, kill, links, partition, pause, power_cut, recreate, slow, slow_link, terminate, upgrade,
     wipe,
 };
-use chaos_plan::plan::AllowedLoss;
-use chaos_plan::plan::Plan;
+use chaos_plan::plan::{AllowedLoss, Plan};
 use chaos_property::{Execution, FaultRecord, ScriptEnd, ScriptFailure, Timeline};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
