@@ -107,15 +107,12 @@ fn took_effect(traits: &Traits, run: &Case, service: &Service) -> bool {
     // Random faults may repair a node by chance, but a list of situations must look before it restarts one.
     let is_listed =
         plan.lineage.as_ref().is_some_and(|lineage| [LIST, SWEEP].contains(&&*lineage.strategy));
-    // Writes are demanded only if the baseline has them, and as reliably as they succeeded there.
+    // Writes are demanded only if the baseline has them.
     let has_writes = plan.baseline.operations.len() > 1;
     match traits.defect {
         None => false,
         Some(Defect::Forgets) => service.has_shown_loss,
-        Some(Defect::FailsMostWrites) => {
-            service.is_broken() && has_writes && traits.refuses_every.is_none()
-        }
-        Some(Defect::KeepsLease) => service.is_broken() && has_writes,
+        Some(Defect::FailsMostWrites | Defect::KeepsLease) => service.is_broken() && has_writes,
         Some(Defect::Deadlocks | Defect::StopsSaving) => {
             service.is_broken() || (service.was_repaired && is_listed)
         }

@@ -1,4 +1,4 @@
-//! Judges an execution by the [properties] of its plan.
+//! Judges an execution by the properties of its plan.
 
 pub mod allowed_loss;
 pub(crate) mod anomaly;

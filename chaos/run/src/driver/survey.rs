@@ -1,7 +1,7 @@
 //! Which operations work at which node: before the faults, and again after them.
 //!
 //! A *pass* tries each operation at each node, several times in a row. The baseline is the pass at which the results have
-//! settled. After the faults, passes repeat until each operation succeeds at as many nodes as then, and as reliably.
+//! settled. After the faults, passes repeat until each operation succeeds at as many nodes as then, and as often in a row.
 
 use super::Pace;
 use chaos_checker::EventType;
@@ -27,6 +27,8 @@ pub(super) struct Survey<'a> {
     values: Values,
     rng: Rng,
     baseline: Pass,
+    /// How often in a row each operation has worked at each node in the baseline, if at all.
+    streaks: BTreeMap<(&'static str, NodeId), usize>,
     /// The operations that have succeeded at each node in the baseline.
     served: BTreeSet<(NodeId, &'static str)>,
     /// The declared refusals of the baseline by operation, and whether a node that serves it has sent them, as for an
@@ -59,6 +61,8 @@ struct Round {
     was_refused: bool,
     /// For each probe, the first pass that showed no loss.
     restored: Pass,
+    /// The trials that have had their whole streak. In further passes one success suffices.
+    proven: BTreeSet<(&'static str, NodeId)>,
 }
 
 /// The requests of the present trial.
@@ -66,8 +70,8 @@ struct Round {
 struct Streak {
     /// The successes since the last failure.
     length: usize,
+    longest: usize,
     failures: Vec<Outcome>,
-    has_succeeded: bool,
     has_responded: bool,
     /// Why a read that succeeded has not shown a new write.
     stale: Option<String>,
@@ -94,6 +98,7 @@ impl<'a> Survey<'a> {
             values: Values::new(plan.nodes, 1).above(plan.baseline.values_above),
             rng: Rng::stream(plan.seed, "baseline"),
             baseline: Pass::new(),
+            streaks: BTreeMap::new(),
             served: BTreeSet::new(),
             refusals: BTreeMap::new(),
             round: Round { began: now, queue: trials.clone().into(), ..Round::default() },
@@ -130,6 +135,7 @@ impl<'a> Survey<'a> {
 
     /// When the next pass before the faults begins. None if the baseline is complete.
     pub(super) fn next_baseline_pass(&mut self, now: Nanos) -> Option<Nanos> {
+        let has_settled = self.has_settled(now);
         // A crash may lose all recent writes, so those of the first pass must be old when the faults begin.
         if let Some(window) = self.plan.allowed_loss.and_then(AllowedLoss::window)
             && !std::mem::replace(&mut self.has_aged, true)
@@ -137,7 +143,7 @@ impl<'a> Survey<'a> {
             self.round = Round { began: now + window, ..Round::default() };
             return Some(now + window);
         }
-        (!self.has_settled(now)).then(|| now + Pace::Request.pause(now - self.round.began))
+        (!has_settled).then(|| now + Pace::Request.pause(now - self.round.began))
     }
 
     /// Takes the pass as the baseline. Returns whether another one would add nothing.
@@ -156,7 +162,6 @@ impl<'a> Survey<'a> {
             let wait = match probe {
                 Probe::Responds => SILENCE,
                 Probe::ShowsWrites => self.plan.settle,
-                Probe::Reliable(_) => return true,
                 _ => Nanos::ZERO,
             };
             let is_same = !previous.is_empty() && count == successes(&previous, probe);
@@ -192,9 +197,8 @@ impl<'a> Survey<'a> {
             }
         }
         let works = is_ok || refusal.is_some_and(|kind| self.refusals.get(&kind) != Some(&false));
-        let Round {
-            written, sums, was_refused, streak, follows_faults, tries_once, restored, ..
-        } = &mut self.round;
+        let needed = self.needed_streak(node, operation);
+        let Round { written, sums, was_refused, streak, tries_once, .. } = &mut self.round;
         match self.probe {
             Some(probe) if op.f == probe.write && is_ok => written.push(op.value.clone()),
             Some(probe) if op.f == probe.write => *was_refused |= works,
@@ -212,8 +216,8 @@ impl<'a> Survey<'a> {
             _ => {}
         }
         streak.has_responded |= has_response;
-        streak.has_succeeded |= works;
         streak.length = if works { streak.length + 1 } else { 0 };
+        streak.longest = streak.longest.max(streak.length);
         if !works {
             let reason = done.setback.as_ref().or(done.error.as_ref()).cloned().unwrap_or_default();
             streak.failures.push(match has_response {
@@ -222,16 +226,25 @@ impl<'a> Survey<'a> {
             });
         }
         // One error response gets a second try. Equal passes could otherwise fall into step with a server that refuses every
-        // tenth request. Before the faults that try cannot make the operation reliable, so one success ends it.
-        let is_flaky = !*follows_faults && !streak.failures.is_empty();
-        let is_proven = restored.contains_key(&Probe::Reliable(op.f.clone()))
-            && !(operation.reads && self.plan.serving() < self.plan.nodes);
-        let length = if is_flaky || is_proven { 1 } else { streak_length(self.plan) };
-        if streak.length == length
+        // tenth request.
+        if streak.length == needed
             || streak.failures.len() > usize::from(streak.has_responded && !*tries_once)
         {
-            self.end_trial();
+            self.end_trial(needed);
         }
+    }
+
+    /// How often an operation must succeed in a row. After the faults that is as often as before. A node at which it
+    /// failed then, such as a new leader, must match the least reliable node.
+    fn needed_streak(&self, node: NodeId, &Operation { f, reads, .. }: &Operation) -> usize {
+        let is_balanced = reads && self.plan.serving() < self.plan.nodes;
+        if !self.round.follows_faults {
+            return streak_length(self.plan);
+        } else if self.round.proven.contains(&(f, node)) && !is_balanced {
+            return 1;
+        }
+        let all = self.streaks.iter().filter(|((other, _), _)| *other == f);
+        self.streaks.get(&(f, node)).or(all.map(|(_, length)| length).min()).copied().unwrap_or(1)
     }
 
     /// Takes the result of an operation that only follows another, such as `ack` or `release`. A node may rightly reject it,
@@ -257,12 +270,17 @@ impl<'a> Survey<'a> {
         }
     }
 
-    fn end_trial(&mut self) {
-        let Round { pass, queue, streak, follows_faults, .. } = &mut self.round;
-        let Streak { length, mut failures, has_succeeded, has_responded, stale } =
-            std::mem::take(streak);
+    fn end_trial(&mut self, needed: usize) {
+        let Round { pass, queue, streak, follows_faults, proven, .. } = &mut self.round;
+        let Streak { longest, mut failures, has_responded, stale, .. } = std::mem::take(streak);
         let Some((node, operation)) = queue.pop_front() else { return };
-        let is_reliable = length > 0 && (*follows_faults || failures.is_empty());
+        let has_succeeded = longest > 0;
+        let is_reliable = if *follows_faults { longest == needed } else { has_succeeded };
+        if is_reliable && *follows_faults {
+            proven.insert((operation.f, node));
+        } else if is_reliable {
+            self.streaks.insert((operation.f, node), longest);
+        }
         let failure = failures.pop().unwrap_or(Outcome::Works);
         let unless = |works: bool| if works { Outcome::Works } else { failure.clone() };
         let mut add = |probe: Probe, outcome: Outcome| {

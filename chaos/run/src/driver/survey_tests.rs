@@ -138,6 +138,22 @@ fn a_few_errors_after_the_faults_are_allowed() {
 }
 
 #[test]
+fn an_operation_must_succeed_as_often_in_a_row_as_before() {
+    let mut plan = with_overtime(false);
+    plan.baseline.streak = 5;
+    let lost = "`put` succeeded several times in a row at n1";
+    for (before, after, expected) in [(3, 3, "Valid"), (3, 2, lost), (7, 6, "Valid"), (7, 5, lost)]
+    {
+        let mut puts = 0;
+        let found = verdict(&plan, &mut |healed, _, f| {
+            puts += u32::from(f == "put");
+            (f == "put" && puts.is_multiple_of(if healed { after } else { before })).then(error)
+        });
+        assert_eq!(found, expected, "each {before}th fails, and then each {after}th");
+    }
+}
+
+#[test]
 fn another_node_may_lead_but_one_must() {
     let redirect = |leader| Attempt::Answered(Reply::Redirect(Some(NodeId(leader))));
     for follower in [|_| error(), redirect] {
