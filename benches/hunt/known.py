@@ -29,7 +29,7 @@ parser.add_argument("--shrink", metavar="TIME", help="for each bug: by default 5
 parser.add_argument("--minimize", action="store_true", help="keep shrinking a case that has at most 10 operations and 3 faults")
 parser.add_argument("--out", type=lambda path: Path(path).absolute(), default="reports", help="the folder for results")
 group = parser.add_argument_group("the generic benchmark")
-group.add_argument("--generic", action="store_true", help="give the bugs of known.toml and reported/*.toml, except aside.toml, the same faults and load")
+group.add_argument("--generic", action="store_true", help="give the bugs of known.toml and reported/*.toml, except the test sets, the same faults and load")
 group.add_argument("--arm", choices=list(generic.ARMS), action="append", help="`default` by default; name both to compare them")
 group.add_argument("--half", choices=["design", "held-out"], help="only this half of the bugs")
 group.add_argument("--cheap", action="store_true", help="only the cheap subset of the design half")

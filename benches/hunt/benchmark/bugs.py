@@ -9,9 +9,10 @@ from pathlib import Path
 from benches.hunt.benchmark.signature import Signature
 
 ROOT = Path(__file__).resolve().parents[3]
-# An independent test set, which runs only if --bugs names it.
+# Independent test sets, which run only if --bugs names them.
 ASIDE = ROOT / "benches/hunt/reported/aside.toml"
-REPORTED = [ROOT / "benches/hunt/known.toml", *sorted(set(ROOT.glob("benches/hunt/reported/*.toml")) - {ASIDE})]
+LATER = ROOT / "benches/hunt/reported/later.toml"
+REPORTED = [ROOT / "benches/hunt/known.toml", *sorted(set(ROOT.glob("benches/hunt/reported/*.toml")) - {ASIDE, LATER})]
 
 
 class NotTried(Exception):

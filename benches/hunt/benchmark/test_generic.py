@@ -7,7 +7,7 @@ import unittest
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from benches.hunt.benchmark.bugs import ASIDE, REPORTED, ROOT, load
+from benches.hunt.benchmark.bugs import ASIDE, LATER, REPORTED, ROOT, load
 from benches.hunt.benchmark.control import mismatch
 from benches.hunt.benchmark.generic import generic_workload
 from benches.hunt.benchmark.saved import Run, has_served, read_lines
@@ -164,6 +164,14 @@ class Generic(unittest.TestCase):
     def test_bugs_that_are_set_aside_are_held_out_and_have_a_fix(self) -> None:
         for name, bug in load(ASIDE).items():
             self.assertTrue(bug.held_out and bug.fixed and "target:" in generic_workload(bug), name)
+
+    def test_the_second_test_set_runs_only_on_request_and_keeps_its_actions(self) -> None:
+        # No assertion names a bug, because a failure must not disclose the set.
+        later = load(LATER)
+        self.assertTrue(self.selected("--bugs", LATER) == set(later))
+        self.assertTrue(set(later).isdisjoint(self.selected() | set(load(ASIDE))))
+        self.assertTrue(all(bug.held_out and bug.fixed for bug in later.values()))
+        self.assertEqual((len(later), sum("\nfaults:" in generic_workload(bug) for bug in later.values())), (10, 4))
 
     def test_results_are_reused_until_the_control_changes(self):
         save(self.home / "run")
