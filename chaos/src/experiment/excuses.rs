@@ -238,11 +238,12 @@ const REFUSAL: Excuse = Excuse {
     },
     explains: |run, calm| {
         let Refusal { operation, status, reason, .. } = control::refusal(&run.execution)?;
-        let other = control::refusal(&calm.execution).filter(|_| !awaited(calm).is_empty())?;
-        // A control whose final reads are refused never gets as far as the other operations.
-        let is_alike =
-            other.status == status || [&operation, &calm.plan.read].contains(&&other.operation);
-        is_alike.then(|| Explanation {
+        // A control whose final reads are refused never gets as far as the other operations. Under a rate limit its last
+        // response may even be a success.
+        let is_alike = control::refusal(&calm.execution).is_none_or(|other| {
+            other.status == status || [&operation, &calm.plan.read].contains(&&other.operation)
+        });
+        (is_alike && !awaited(calm).is_empty()).then(|| Explanation {
             reason: format!("`{operation}` is refused in a control without faults too: {reason}"),
             diagnostic: Some(Diagnostic::RefusedWithoutFaults { operation, status }),
             ..Explanation::default()

@@ -157,7 +157,7 @@ impl RuleClient {
                 if [NO_VALUE, NO_ACKNOWLEDGEMENT].contains(&&*advice)
                     && lock(&self.learned).understood.contains(&op.f) =>
             {
-                return Err("unlike its earlier results".to_owned());
+                return Err("unlike its successful results".to_owned());
             }
             result => result?,
         };

@@ -2,6 +2,8 @@
 //!
 //! A *pass* tries each operation at each node, several times in a row. The baseline is the pass at which the results have
 //! settled. After the faults, passes repeat until each operation succeeds at as many nodes as then, and as often in a row.
+//!
+//! A server may fail some requests without any fault. Its longest streak is then chance, so only its shortest is demanded.
 
 use super::Pace;
 use chaos_checker::EventType;
@@ -16,6 +18,9 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 /// How long the baseline waits for a node that does not respond, which may be a standby.
 const SILENCE: Nanos = Nanos::from_secs(2);
 
+/// The errors that a trial tolerates if the baseline has seen an operation both succeed and fail at one node.
+const FLAKY_ERRORS: usize = 3;
+
 type Pass = BTreeMap<Probe, Vec<Sample>>;
 
 pub(super) struct Survey<'a> {
@@ -27,8 +32,9 @@ pub(super) struct Survey<'a> {
     values: Values,
     rng: Rng,
     baseline: Pass,
-    /// How often in a row each operation has worked at each node in the baseline, if at all.
-    streaks: BTreeMap<(&'static str, NodeId), usize>,
+    /// How often an operation must succeed in a row. The baseline lowers it to the fewest successes between two errors.
+    streak: usize,
+    is_flaky: bool,
     /// The operations that have succeeded at each node in the baseline.
     served: BTreeSet<(NodeId, &'static str)>,
     /// The declared refusals of the baseline by operation, and whether a node that serves it has sent them, as for an
@@ -98,7 +104,8 @@ impl<'a> Survey<'a> {
             values: Values::new(plan.nodes, 1).above(plan.baseline.values_above),
             rng: Rng::stream(plan.seed, "baseline"),
             baseline: Pass::new(),
-            streaks: BTreeMap::new(),
+            streak: streak_length(plan),
+            is_flaky: false,
             served: BTreeSet::new(),
             refusals: BTreeMap::new(),
             round: Round { began: now, queue: trials.clone().into(), ..Round::default() },
@@ -127,7 +134,15 @@ impl<'a> Survey<'a> {
     /// The next request. None if the pass is over.
     pub(super) fn next(&mut self) -> Option<PlannedOperation> {
         let &(node, operation) = self.round.queue.front()?;
-        let key = if operation.keyless { &Value::Nil } else { &self.plan.final_reads[0] };
+        // A store may have lost only some of its shards, so the writes of a streak go to different keys.
+        let keys = self
+            .plan
+            .final_reads
+            .iter()
+            .take(self.plan.baseline.timed_keys.unwrap_or(usize::MAX).max(1));
+        let is_probe = self.probe.is_some_and(|probe| probe.write == operation.f);
+        let key = keys.cycle().nth(if is_probe { self.round.streak.length } else { 0 })?;
+        let key = if operation.keyless { &Value::Nil } else { key };
         let value = (operation.argument)(&mut self.values, &mut self.rng);
         let op = Op { f: operation.f.to_owned(), key: key.clone(), value };
         Some(PlannedOperation { op, first: Some(node), ..self.plan.read_of(key) })
@@ -197,8 +212,9 @@ impl<'a> Survey<'a> {
             }
         }
         let works = is_ok || refusal.is_some_and(|kind| self.refusals.get(&kind) != Some(&false));
-        let needed = self.needed_streak(node, operation);
-        let Round { written, sums, was_refused, streak, tries_once, .. } = &mut self.round;
+        let Round {
+            written, sums, was_refused, streak, tries_once, follows_faults, proven, ..
+        } = &mut self.round;
         match self.probe {
             Some(probe) if op.f == probe.write && is_ok => written.push(op.value.clone()),
             Some(probe) if op.f == probe.write => *was_refused |= works,
@@ -216,6 +232,12 @@ impl<'a> Survey<'a> {
             _ => {}
         }
         streak.has_responded |= has_response;
+        if !works && has_response && streak.longest > 0 && !*follows_faults {
+            self.is_flaky = true;
+            if !streak.failures.is_empty() {
+                self.streak = self.streak.min(streak.length.max(1));
+            }
+        }
         streak.length = if works { streak.length + 1 } else { 0 };
         streak.longest = streak.longest.max(streak.length);
         if !works {
@@ -227,28 +249,19 @@ impl<'a> Survey<'a> {
         }
         // One error response gets a second try. Equal passes could otherwise fall into step with a server that refuses every
         // tenth request.
-        if streak.length == needed
-            || streak.failures.len() > usize::from(streak.has_responded && !*tries_once)
-        {
+        let tolerated = match self.is_flaky && has_response {
+            true => FLAKY_ERRORS,
+            false => usize::from(streak.has_responded && !*tries_once),
+        };
+        let is_balanced = operation.reads && self.plan.serving() < self.plan.nodes;
+        let needed =
+            if proven.contains(&(operation.f, node)) && !is_balanced { 1 } else { self.streak };
+        if streak.length >= needed || streak.failures.len() > tolerated {
             self.end_trial(needed);
         }
     }
 
-    /// How often an operation must succeed in a row. After the faults that is as often as before. A node at which it
-    /// failed then, such as a new leader, must match the least reliable node.
-    fn needed_streak(&self, node: NodeId, &Operation { f, reads, .. }: &Operation) -> usize {
-        let is_balanced = reads && self.plan.serving() < self.plan.nodes;
-        if !self.round.follows_faults {
-            return streak_length(self.plan);
-        } else if self.round.proven.contains(&(f, node)) && !is_balanced {
-            return 1;
-        }
-        let all = self.streaks.iter().filter(|((other, _), _)| *other == f);
-        self.streaks.get(&(f, node)).or(all.map(|(_, length)| length).min()).copied().unwrap_or(1)
-    }
-
-    /// Takes the result of an operation that only follows another, such as `ack` or `release`. A node may rightly reject it,
-    /// as after the end of a lease.
+    /// Takes the result of an operation that only follows another, such as `ack` or `release`.
     pub(super) fn record_follow_up(&mut self, op: &Op, done: &Completion, status: Option<u16>) {
         let has_response = std::mem::take(&mut self.has_response);
         if self.plan.baseline.operations.contains(&op.f) {
@@ -256,8 +269,10 @@ impl<'a> Survey<'a> {
         }
         let reason = done.error.clone().unwrap_or_default();
         let outcome = match done.kind {
+            EventType::Ok if done.value == Value::Bool(false) => {
+                Outcome::Fails("it returned false".to_owned())
+            }
             EventType::Ok => Outcome::Works,
-            EventType::Fail if has_response && done.setback.is_none() => Outcome::Works,
             _ if has_response => Outcome::of_error(self.plan, &reason, status),
             _ => Outcome::Fails(reason),
         };
@@ -275,11 +290,9 @@ impl<'a> Survey<'a> {
         let Streak { longest, mut failures, has_responded, stale, .. } = std::mem::take(streak);
         let Some((node, operation)) = queue.pop_front() else { return };
         let has_succeeded = longest > 0;
-        let is_reliable = if *follows_faults { longest == needed } else { has_succeeded };
+        let is_reliable = if *follows_faults { longest >= needed } else { has_succeeded };
         if is_reliable && *follows_faults {
             proven.insert((operation.f, node));
-        } else if is_reliable {
-            self.streaks.insert((operation.f, node), longest);
         }
         let failure = failures.pop().unwrap_or(Outcome::Works);
         let unless = |works: bool| if works { Outcome::Works } else { failure.clone() };

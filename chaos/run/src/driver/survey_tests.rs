@@ -4,7 +4,7 @@ use super::{Booted, Command, Driver, Event};
 use chaos_check::check::{Property, check, foremost};
 use chaos_checker::Budget;
 use chaos_client::Attempt;
-use chaos_node::{COUNTER, KEY_VALUE, Nanos, NodeId, Reply, Value};
+use chaos_node::{COUNTER, KEY_VALUE, Nanos, NodeId, Reply, Rng, Value};
 use chaos_plan::facts::{Facts, Recorded};
 use chaos_plan::faults::{NodeSpec, no_limits};
 use chaos_plan::plan::{Baseline, Overtime, Plan};
@@ -151,6 +151,34 @@ fn an_operation_must_succeed_as_often_in_a_row_as_before() {
         });
         assert_eq!(found, expected, "each {before}th fails, and then each {after}th");
     }
+}
+
+#[test]
+fn a_server_that_fails_at_random_is_blamed_only_if_it_fails_more_often_afterwards() {
+    let mut plan = with_overtime(true);
+    (plan.baseline.streak, plan.recovery) = (5, Nanos::from_secs(5));
+    let violations = |before: u64, after: u64| {
+        let is_violated = |seed: &u64| {
+            let mut rng = Rng::new(*seed);
+            let execution = execute(&plan, &mut |healed, _, f| {
+                (f == "put" && rng.below(100) < if healed { after } else { before }).then(error)
+            });
+            foremost(&check(&plan, &execution, &Budget::default())).is_some()
+        };
+        (0..200).filter(is_violated).count()
+    };
+    assert_eq!([10, 35, 50].map(|percent| violations(percent, percent)), [0; 3]);
+    assert_eq!(violations(0, 90), 200);
+}
+
+#[test]
+fn the_writes_of_a_streak_take_the_keys_in_turn() {
+    let mut plan = plan();
+    plan.baseline.streak = 5;
+    let execution = execute(&plan, &mut |_, _, _| None);
+    let writes = execution.history.iter().filter(|event| event.f == "put" && event.node.is_some());
+    let keys = Vec::from_iter(writes.filter_map(|event| Some(event.key.as_ref()?.to_string())));
+    assert!(keys[0] != keys[1] && keys[0] == keys[2], "{keys:?}");
 }
 
 #[test]

@@ -56,6 +56,8 @@ const API: Api = Api {
 const POLL: Nanos = Nanos::from_millis(200);
 /// How often the drain waits anew for a message that it failed to acknowledge.
 const REDELIVERIES: u32 = 3;
+/// How often a drain in overtime repeats an `ack` that has failed.
+const LATE_ACK_RETRIES: u32 = 5;
 
 /// Consumers acknowledge the message that they received, and the last one drains all queues.
 #[derive(Default)]
@@ -77,7 +79,7 @@ struct Consumers {
 enum Task {
     Producing(Value),
     Taking { key: Value, abandons: bool },
-    Acknowledging(Value),
+    Acknowledging { ack: Op, node: NodeId, retries: u32 },
 }
 
 /// Rounds of one `dequeue` for each key, at one node after the other.
@@ -117,6 +119,11 @@ impl Round {
 }
 
 impl Consumers {
+    fn acknowledge(&mut self, client: usize, ack: Op, node: NodeId, retries: u32) -> Step {
+        self.busy.insert(client, Task::Acknowledging { ack: ack.clone(), node, retries });
+        Step::Send(ack, Route::Only(node))
+    }
+
     fn start(can: &dyn Fn(&str) -> bool) -> Option<Box<dyn Workflow>> {
         let consumers = Consumers { acknowledges: can("ack"), ..Consumers::default() };
         can("dequeue").then(|| Box::new(consumers) as _)
@@ -195,21 +202,23 @@ impl Workflow for Consumers {
             (Some(Task::Taking { key, abandons: false }), Outcome::Ok { value, node }) => {
                 self.drain.iter_mut().for_each(|drain| drain.round.is_empty = false);
                 if self.acknowledges {
-                    self.busy.insert(turn.client, Task::Acknowledging(value.clone()));
-                    return Step::Send(
-                        Op { f: "ack".to_owned(), key, value: value.clone() },
-                        Route::Only(node),
-                    );
+                    // The next delivery may take longer than the wait that is left.
+                    let retries = if self.drains > 1 { LATE_ACK_RETRIES } else { 0 };
+                    let ack = Op { f: "ack".to_owned(), key, value: value.clone() };
+                    return self.acknowledge(turn.client, ack, node, retries);
                 }
                 self.finish(value.clone());
             }
-            (Some(Task::Acknowledging(message)), Outcome::Ok { .. } | Outcome::Unknown) => {
-                self.finish(message);
+            (Some(Task::Acknowledging { ack, .. }), Outcome::Ok { .. } | Outcome::Unknown) => {
+                self.finish(ack.value);
+            }
+            (Some(Task::Acknowledging { ack, node, retries: retries @ 1.. }), _) => {
+                return self.acknowledge(turn.client, ack, node, retries - 1);
             }
             (Some(Task::Taking { .. }), Outcome::Ok { .. } | Outcome::Unknown) => {
                 self.holders.insert(turn.client);
             }
-            (Some(Task::Acknowledging(_)), _) => {
+            (Some(Task::Acknowledging { .. }), _) => {
                 self.holders.insert(turn.client);
                 if let Some(drain) = &mut self.drain {
                     drain.ack_failed();
