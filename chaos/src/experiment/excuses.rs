@@ -14,7 +14,7 @@ use crate::check::{
 use crate::diagnostic::Diagnostic;
 use crate::facts::notes::Note;
 use crate::facts::probe::{Probe, Samples, Stage};
-use crate::faults::Fault;
+use crate::faults::{Fault, Outage, outage, was_injected};
 use crate::finding::Case;
 use crate::plan::setup::SetupStep;
 use crate::plan::{ClientPlan, Plan, PlannedOperation};
@@ -238,12 +238,30 @@ const REFUSAL: Excuse = Excuse {
     },
     explains: |run, calm| {
         let Refusal { operation, status, reason, .. } = control::refusal(&run.execution)?;
+        // Clients cannot send requests as fast as a node finds them in its queue after a pause, so no control has that burst.
+        let is_pause = |fault| outage(fault) == Some(Outage::Paused) && was_injected(fault);
+        if status == Some(429) && run.execution.faults.iter().any(is_pause) {
+            return Some(Explanation::new(format!(
+                "`{operation}` is refused after a pause, in which requests queued up and then arrived at once: {reason}. \
+                 If that is a ban, shorten it to a minute, or raise the limit"
+            )));
+        }
         // A control whose final reads are refused never gets as far as the other operations. Under a rate limit its last
         // response may even be a success.
         let is_alike = control::refusal(&calm.execution).is_none_or(|other| {
             other.status == status || [&operation, &calm.plan.read].contains(&&other.operation)
         });
-        (is_alike && !awaited(calm).is_empty()).then(|| Explanation {
+        // A ban in the control may have kept its load from reaching a quota.
+        let count = |case: &Case, kind| {
+            case.execution
+                .history
+                .iter()
+                .filter(|event| event.kind == kind && event.f == operation)
+                .count()
+        };
+        let was_turned_away = count(calm, EventType::Ok)
+            < count(run, EventType::Ok).min(count(calm, EventType::Fail));
+        (was_turned_away || (is_alike && !awaited(calm).is_empty())).then(|| Explanation {
             reason: format!("`{operation}` is refused in a control without faults too: {reason}"),
             diagnostic: Some(Diagnostic::RefusedWithoutFaults { operation, status }),
             ..Explanation::default()

@@ -1,6 +1,7 @@
 """A durable register. The arguments are its habits or defects."""
 
 import contextlib
+import itertools
 import os
 import random
 import socket
@@ -24,6 +25,8 @@ def serve(operation, value=None):
         time.sleep(1e6)
     if "quota" in HABITS and len(requests) > 25:
         return 429, "no requests left"
+    if "bans" in HABITS and any(later - earlier > 3 for earlier, later in itertools.pairwise(requests[20:])):
+        return int(HABITS[-1]), "not now"
     if value and "fills" in HABITS and len(os.listdir()) > 40:
         return 507, "no space left in the plan"
     if value and "fills" in HABITS:

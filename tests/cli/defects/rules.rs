@@ -45,6 +45,14 @@ fn a_quota_that_the_load_uses_up_is_no_violation() {
 }
 
 #[test(slow, needs(Kernel, Python))]
+fn only_too_many_requests_is_excused_after_a_pause() {
+    let steps = "steps: [wait: 1s, inject: { fault: { pause: { lasts: 4s } } }, wait: 5s]";
+    let keys = format!("nodes: 1\nkeys: 1\nclients: 2\nrate: 20/s\nrecovery: 2s\n{steps}");
+    says(&register("bans 429", &keys, "").code(2), "requests queued up");
+    says(&register("bans 503", &keys, "").code(1), "recovery/did-not-serve");
+}
+
+#[test(slow, needs(Kernel, Python))]
 fn a_renewal_must_work_again() {
     let client = "{ http: { acquire: 'GET /acquire/${value}', release: 'GET /release/${value}', \
                   renew: 'GET /renew/${value}', holder: 'GET /get' } }";

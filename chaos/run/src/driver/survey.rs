@@ -58,8 +58,10 @@ struct Round {
     queue: VecDeque<(NodeId, &'static Operation)>,
     streak: Streak,
     pass: Pass,
-    /// The number of writes that succeeded, and the values of those that reads can show.
+    /// The number of writes so far, and up to the last that succeeded.
+    attempts: u32,
     writes: u32,
+    /// The values of those that reads can show.
     written: Vec<Value>,
     /// The first value of a counter at each node. Its additions are all alike, so it shows them by growing.
     sums: BTreeMap<NodeId, i64>,
@@ -203,7 +205,10 @@ impl<'a> Survey<'a> {
         let Some(&(node, operation)) = self.round.queue.front() else { return };
         let refusal = declared_refusal(self.plan, done, status).map(|kind| (operation.f, kind));
         let is_ok = done.kind == EventType::Ok;
-        self.round.writes += u32::from(is_ok && !operation.reads);
+        if !operation.reads {
+            self.round.attempts += 1;
+            self.round.writes = if is_ok { self.round.attempts } else { self.round.writes };
+        }
         if !self.round.follows_faults {
             self.served.extend(is_ok.then_some((node, operation.f)));
             if let Some(refusal) = refusal.clone() {

@@ -180,7 +180,7 @@ pub struct Samples {
     /// The nodes that did not get their time, because another one crashed or the stage does not concern them.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub unfinished: BTreeSet<NodeId>,
-    /// How many of its writes succeeded after the faults. The history may lack them.
+    /// How many writes it sent after the faults, up to the last that succeeded. The history may lack them.
     #[serde(default, skip_serializing_if = "crate::plan::is_unnamed")]
     pub writes: u32,
 }
