@@ -43,11 +43,19 @@ class Http(Wire):
         self.socket.sendall("\r\n".join([*head, "", body]).encode())
         status = int(self.line().split()[1])
         self.headers = dict(line.lower().split(": ", 1) for line in iter(self.line, ""))
-        size = 0 if status == 204 else int(self.headers["content-length"])
+        if self.headers.get("transfer-encoding") != "chunked":
+            return status, self.take(0 if status == 204 else int(self.headers["content-length"])).decode(errors="replace")
+        data = b""
+        while size := int(self.line(), 16):
+            data += self.take(size + 2)[:size]
+        self.line()
+        return status, data.decode(errors="replace")
+
+    def take(self, size: int) -> bytes:
         data = self.file.read(size)
         if len(data) < size:
             raise ConnectionError("the server closed the connection")
-        return status, data.decode(errors="replace")
+        return data
 
 
 def ended(data: bytes) -> str:

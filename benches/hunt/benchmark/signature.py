@@ -36,7 +36,9 @@ class Signature:
             return "flaw"
         if self.holds and run.failures(self.holds):
             return "holds"
-        exited = {node for node in run.crashed if self.exits_with in run.logs.get(node, "")[-LOG_TAIL:]}
+        # The output of the fault `command` is in the same log, and may follow the exit.
+        own = {node: re.sub(r"(?m)^.*\[command\] .*\n", "", run.logs.get(node, "")) for node in run.crashed}
+        exited = {node for node, log in own.items() if self.exits_with in log[-LOG_TAIL:]}
         if self.exits_with and not exited:
             return "exits_with"
         if self.after and not any(not self.exits_with or exited & set(it.victims) for it in run.faults(self.after, 0, failure.time)):
