@@ -172,10 +172,13 @@ impl Unrolled<'_> {
     fn write(&mut self, f: &str, width: usize) -> Op {
         let key = self.keys[self.written % self.keys.len()].clone();
         self.written += 1;
+        // A width in `format!` has only 16 bits.
+        let padded =
+            |text: String, width: usize| "0".repeat(width.saturating_sub(text.len())) + &text;
         let value = Value::Text(match self.workload.target.server {
             // The default rules of its client read only numbers. No other write has so high a one.
-            Some(_) => format!("9{:0>digits$}", self.written, digits = width.max(8) - 1),
-            None => format!("{:0>width$}", format!("s{}", self.written)),
+            Some(_) => format!("9{}", padded(self.written.to_string(), width.max(8) - 1)),
+            None => padded(format!("s{}", self.written), width),
         });
         Op { f: f.to_owned(), key, value }
     }
