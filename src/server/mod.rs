@@ -221,11 +221,11 @@ fn check_ports(plan: &ServerPlan) -> Result<(), String> {
 }
 
 fn check_containers(plan: &ServerPlan) -> Result<(), String> {
-    let own = (&plan.image, &plan.build, &plan.upgrade, plan.user);
-    let roles = plan.roles.iter().map(|role| (&role.image, &role.build, &role.upgrade, role.user));
+    let own = (&plan.image, &plan.build, plan.user);
+    let roles = plan.roles.iter().map(|role| (&role.image, &role.build, role.user));
     let mut contained = roles.chain([own]).filter(|it| it.0.is_some() || it.1.is_some());
-    match contained.any(|(_, _, upgrade, user)| upgrade.is_some() || user != User::Own) {
-        true => Err("the keys `upgrade` and `user` do not work with an image".to_owned()),
+    match contained.any(|(_, _, user)| user != User::Own) {
+        true => Err("the key `user` does not work with an image".to_owned()),
         false => Ok(()),
     }
 }

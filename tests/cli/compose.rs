@@ -5,6 +5,7 @@ mod docker;
 mod faults;
 mod health;
 mod sidecars;
+mod upgrades;
 
 use crate::cli_support::images::{BUSYBOX, Layer, Layout, busybox_layer};
 use crate::cli_support::{Ended, Home, program, repository};

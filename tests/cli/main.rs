@@ -14,6 +14,7 @@ mod cli_support;
 #[path = "../harness/mod.rs"]
 mod harness;
 
+mod actions;
 mod antithesis;
 mod applications;
 mod campaign;

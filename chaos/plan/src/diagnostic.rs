@@ -499,7 +499,7 @@ diagnostics! {
     /// Unmodified programs were restarted, but lost no power. A killed process keeps what it has written.
     Note "fsync-untested" FsyncUntested
     => ("fsync was not tested, because a kill loses nothing that was written"),
-    fix: "Add `power-cut` to `faults`, or replace that key by `default_faults: thorough`";
+    fix: "Add `power-cut` to `faults`, or set `default_faults: thorough`";
 
     /// A client program exited, hung or printed no valid response during an operation, whose outcome is then unknown. chaos started it again.
     Note "client-restarted" ClientRestarted { error: String }

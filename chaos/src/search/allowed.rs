@@ -10,7 +10,7 @@ pub(super) struct Allowed {
     pub(super) source: Source,
     forms: Vec<Fault>,
     /// The nodes whose roles allow it.
-    exposed: Vec<NodeId>,
+    pub(super) exposed: Vec<NodeId>,
 }
 
 /// Those of unmodified programs. Protocols that chaos hosts report their events, at which their seeds aim already.

@@ -1,5 +1,6 @@
 //! What the search learns from a run: what it has reached, tried and cost.
 
+use super::patterns::actions::CLOSING_CRASH;
 use super::state::State;
 use super::{LIST, SWEEP};
 use crate::check::{Status, foremost};
@@ -15,7 +16,7 @@ use crate::plan::Plan;
 use crate::plan::script::Act;
 use crate::world::WorldKind;
 use chaos_checker::EventType;
-use chaos_node::{Nanos, Rng};
+use chaos_node::{Nanos, Observation, Rng};
 use chaos_property::ScriptEnd;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -23,7 +24,8 @@ use std::collections::BTreeMap;
 /// The rarest features of a run that are kept. A campaign stores them, so that it can be resumed.
 const MOST: usize = 200;
 
-/// One sighting of each feature at each node. A child has only those after its new fault.
+/// One sighting of each feature at each node. A child has only those after its new fault, and the run of an action those
+/// before its crash.
 pub fn feedback(plan: &Plan, execution: &Recorded) -> Vec<Sighting> {
     let ready = execution.phases.ready.unwrap_or_default();
     let from = match plan.lineage.as_ref().and_then(|it| it.parent) {
@@ -40,9 +42,13 @@ pub fn feedback(plan: &Plan, execution: &Recorded) -> Vec<Sighting> {
         let sighting = Sighting { feature, node: traced.node, occurrence: 0, at, count: 1 };
         (is_rare && hit.holds).then_some(sighting)
     });
+    let crash = execution.trace.iter().find(|traced| {
+        matches!(&traced.observation, Observation::Note { topic, text } if topic == PATTERN && text == CLOSING_CRASH)
+    });
+    let until = crash.map_or(plan.duration, |traced| traced.time.saturating_sub(ready));
     let mut all: BTreeMap<_, Vec<Sighting>> = BTreeMap::new();
     let sightings = MachineLog::of(execution).points.into_iter().chain(assertions);
-    for it in sightings.filter(|it| from < it.at && it.at < plan.duration) {
+    for it in sightings.filter(|it| from < it.at && it.at < until) {
         all.entry((it.node, it.feature.clone())).or_default().push(it);
     }
     let mut rng = Rng::stream(plan.id(), "feedback");

@@ -3,7 +3,7 @@
 use super::listed::ListedFault;
 use super::situation::{Data, Load};
 use crate::client::padding;
-use crate::faults::{self, upgrade};
+use crate::faults;
 use crate::notation::units::ValueSize;
 use crate::plan::Property;
 use crate::workload::Workload;
@@ -41,8 +41,6 @@ pub(super) fn of_scripts(workload: &Workload) -> Option<&'static str> {
         (!workload.has_default_duration, "`duration`"),
         (workload.calm > Nanos::ZERO, "`calm`"),
         checks_rates(workload),
-        // A workload with a new version is about that version.
-        (workload.faults.iter().any(|source| source.kind == upgrade::KIND.name), "`upgrade`"),
         has_suite(workload),
     ])
 }
@@ -120,6 +118,7 @@ pub(super) fn describe(
     workload: &Workload,
     world: WorldKind,
     listed: &[ListedFault],
+    has_actions: bool,
 ) -> Vec<String> {
     if let Some(cause) = first(&[
         (!workload.is_external, "a protocol that chaos hosts"),
@@ -127,7 +126,7 @@ pub(super) fn describe(
         (!workload.variants.is_empty(), "`variants`"),
         (workload.faults.is_empty(), "`faults: []`"),
         (!workload.swarm, "`swarm: false`"),
-        (listed.is_empty(), "the kind or the `lasts` or `when` of each fault"),
+        (listed.is_empty() && !has_actions, "the kind or the `lasts` or `when` of each fault"),
     ]) {
         return vec![format!("{cause} rules out the list of situations")];
     }

@@ -3,7 +3,7 @@
 use super::allowed::{self, Allowed, exposes};
 use super::situation::Victim;
 use super::state::State;
-use super::{limits, patterns};
+use super::{actions, limits, patterns};
 use crate::faults::disk::{Disk, DiskTrouble};
 use crate::faults::http::Outcome;
 use crate::faults::partition::Shape;
@@ -88,9 +88,7 @@ impl ListedFault {
 
 /// The faults whose length the workload leaves to chaos, and that leave no lasting change behind.
 fn listable(workload: &Workload) -> Vec<Allowed> {
-    let is_lasting = |form: &Fault| {
-        matches!(form, Fault::Wipe(_) | Fault::Command(_) | Fault::DateJump(_) | Fault::Upgrade(_))
-    };
+    let is_lasting = |form: &Fault| actions::is_action(form) || matches!(form, Fault::DateJump(_));
     let mut all = allowed::all(workload);
     all.retain(|allowed| allowed.source.has_default_length && !allowed.forms().any(is_lasting));
     all
@@ -108,6 +106,33 @@ pub(super) fn role_of(workload: &Workload, node: NodeId) -> NodeId {
     NodeId(node.0 + 1 - replica)
 }
 
+/// The nodes of the smallest cluster, grouped by their roles.
+pub(super) fn nodes_by_role(workload: &Workload) -> Vec<Vec<NodeId>> {
+    let nodes = workload.sizes().into_iter().min().unwrap_or(1);
+    let nodes = Vec::from_iter((1..=nodes).map(NodeId));
+    let is_peer =
+        |one: &NodeId, other: &NodeId| role_of(workload, *one) == role_of(workload, *other);
+    nodes.chunk_by(is_peer).map(<[NodeId]>::to_vec).collect()
+}
+
+/// Such as ` of db`, if the workload has roles.
+pub(super) fn of_role(Workload { target, .. }: &Workload, node: NodeId) -> String {
+    match target.server.as_ref().and_then(|server| server.role_of(node)) {
+        Some(role) if target.has_roles() => format!(" of {}", role.name),
+        _ => String::new(),
+    }
+}
+
+/// What a leader and a follower are called. A script takes the node that acknowledged the last write for the leader, unless
+/// one reports that it leads.
+pub(super) fn victim_names(workload: &Workload) -> [&'static str; 2] {
+    if patterns::reports_leaders(workload) {
+        ["the leader", "a follower"]
+    } else {
+        ["the last writer", "another node"]
+    }
+}
+
 /// An outage that outlasts the system's timeouts, for a fault of this usual length.
 pub(super) fn long_outage(workload: &Workload, usual: Nanos) -> Nanos {
     let timeout = longest_timeout(workload).unwrap_or(usual);
@@ -116,11 +141,7 @@ pub(super) fn long_outage(workload: &Workload, usual: Nanos) -> Nanos {
 
 /// In the order in which they are tried.
 pub(super) fn all(workload: &Workload, world: WorldKind) -> Vec<ListedFault> {
-    let nodes = workload.sizes().into_iter().min().unwrap_or(1);
-    let nodes = Vec::from_iter((1..=nodes).map(NodeId));
-    let is_peer =
-        |one: &NodeId, other: &NodeId| role_of(workload, *one) == role_of(workload, *other);
-    let (roles, sources) = (Vec::from_iter(nodes.chunk_by(is_peer)), listable(workload));
+    let (roles, sources) = (nodes_by_role(workload), listable(workload));
     let mut list = List { workload, world, all: Vec::new() };
     for allowed in &sources {
         let (source, known) = (&allowed.source, list.all.len());
@@ -138,10 +159,10 @@ pub(super) fn all(workload: &Workload, world: WorldKind) -> Vec<ListedFault> {
         let own = allowed.forms().filter(|form| !is_aimed || has_other_victims(form, workload));
         let own: Vec<_> = own.cloned().collect();
         // Links matter most between the first role and its dependencies.
-        list.add(source, &own, roles[roles.len() - 1], Victim::Own);
+        list.add(source, &own, &roles[roles.len() - 1], Victim::Own);
     }
     if let Some(first) = sources.first() {
-        for replicas in roles {
+        for replicas in &roles {
             list.add_for_role(&first.source, &implied(workload, replicas[0]), replicas);
         }
     }
@@ -240,17 +261,8 @@ impl List<'_> {
 
     fn describe(&self, victim: Victim, replicas: &[NodeId], form: &Fault) -> String {
         let target = &self.workload.target;
-        let role = target.server.as_ref().and_then(|server| server.role_of(replicas[0]));
-        let role = match role {
-            Some(role) if target.has_roles() => format!(" of {}", role.name),
-            _ => String::new(),
-        };
-        // A script takes the node that acknowledged the last write for the leader, unless one reports that it leads.
-        let (leader, follower) = if patterns::reports_leaders(self.workload) {
-            ("the leader", "a follower")
-        } else {
-            ("the last writer", "another node")
-        };
+        let (role, [leader, follower]) =
+            (of_role(self.workload, replicas[0]), victim_names(self.workload));
         match victim {
             Victim::Leader if self.has_leader(replicas) => format!(" of {leader}{role}"),
             Victim::Leader => role,

@@ -6,6 +6,7 @@
 //! Results are folded in the order of the runs, and a proposal sees only those that lie some way back. So the plans
 //! are the same however many runs execute at once. In real time and in the simulator, no plan depends on a result.
 
+mod actions;
 mod allowed;
 mod feedback;
 mod generators;

@@ -76,6 +76,15 @@ pub(super) struct Watch {
     pub peer: Option<Victim>,
 }
 
+/// The action that leads to the point of an episode.
+#[derive(Clone, Copy)]
+pub(super) struct Cause {
+    /// An index into [`State::actions`].
+    pub action: usize,
+    /// Whether the node of the action reaches the point, and not another one.
+    pub is_local: bool,
+}
+
 pub(super) struct Episode {
     pub name: String,
     pub situation: Situation,
@@ -86,6 +95,7 @@ pub(super) struct Episode {
     pub lasts: Nanos,
     /// The point for which the fault waits from its moment on.
     pub watch: Option<Watch>,
+    pub cause: Option<Cause>,
     /// The crash that shows what the fault has kept from being saved.
     pub crash: Option<Fault>,
     /// Whether the fault has already caused a violation, which must not keep the run from that crash.
@@ -182,6 +192,7 @@ impl Situation {
             victim: listed.victim,
             lasts: if listed.is_long { offbeat(listed.lasts, seed) } else { listed.lasts },
             watch: None,
+            cause: None,
             crash: crash.map(|crash| crash.form().clone()),
             is_suspect: state.is_suspect(listed),
             needs_victim: false,

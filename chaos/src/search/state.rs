@@ -1,5 +1,6 @@
 //! What all generators of a workload know.
 
+use super::actions::{self, Action};
 use super::ledger::{Ledger, RUN};
 use super::listed::{self, ListedFault};
 use super::{Scope, limits};
@@ -25,6 +26,7 @@ pub(super) struct State {
     pub faults: Vec<ListedFault>,
     /// The indexes of those that have caused a violation by themselves.
     pub blamed: BTreeSet<usize>,
+    pub actions: Vec<Action>,
     /// The largest that the program accepts, once that is measured.
     pub value_size: Option<u32>,
     /// With the highest count of each in one run.
@@ -35,10 +37,21 @@ pub(super) struct State {
 impl State {
     pub fn new(workload: &Workload, world: WorldKind, scope: Scope) -> State {
         let (faults, workload) = (listed::all(workload, world), workload.clone());
-        let mut ledger = Ledger::default();
-        ledger.excluded = limits::describe(&workload, world, &faults);
+        let (actions, mut ledger) = (actions::all(&workload), Ledger::default());
+        ledger.excluded = limits::describe(&workload, world, &faults, !actions.is_empty());
         let (blamed, value_size, reached, dealt) = Default::default();
-        State { workload, world, scope, ledger, faults, blamed, value_size, reached, dealt }
+        State {
+            workload,
+            world,
+            scope,
+            ledger,
+            faults,
+            blamed,
+            actions,
+            value_size,
+            reached,
+            dealt,
+        }
     }
 
     /// Returns whether generators may use this sighting.

@@ -7,6 +7,7 @@ use crate::experiment::{Probe, Spent};
 use crate::facts::machine_log::{Feature, Sighting};
 use crate::faults::Fault;
 use crate::faults::http::Outcome;
+use crate::plan::script::Act;
 use crate::plan::{Moment, Plan};
 use crate::workload::{Sampling, Workload, draw, load};
 use crate::world::WorldKind::{self, Exact, Processes};
@@ -459,4 +460,36 @@ fn a_single_node_is_dead_for_minutes_too() {
     let campaign = Campaign::new("nodes: 1\nfaults: [kill: {}]", Exact, Scope::WHOLE);
     let (runs, _) = campaign.run(60);
     assert!(tried(&runs).iter().any(|name| name.starts_with("kill for 40s")));
+}
+
+const ACTIONS: &str = "nodes: 3\ndefault_faults: basic\nfaults: [command: { run: compact }, \
+    command: { run: transfer, victims: [leader] }, wipe: { victims: [n3] }]";
+
+#[test]
+fn each_action_comes_early_and_each_pair_that_restarts_nothing_later() {
+    let (runs, _) = Campaign::new(ACTIONS, Exact, AUTO).complete();
+    let of_list = Vec::from_iter(runs.iter().filter(|run| run.is_of("situations")).cloned());
+    let (all, pair) = (tried(&of_list), "`compact` at the last writer together with `transfer`");
+    let singles =
+        ["`compact` at the last writer", "`compact` at another node", "`transfer`", "wipe at n3"];
+    assert_eq!(all[..4], singles);
+    assert_eq!(Vec::from_iter(all.iter().filter(|name| name.contains("together"))), [&pair]);
+    let run = runs.iter().find(|run| run.tried() == [pair]).unwrap();
+    let overlaps = run.plan.all_faults().filter_map(|fault| match fault {
+        Fault::Command(command) => Some(command.overlaps),
+        _ => None,
+    });
+    assert_eq!(Vec::from_iter(overlaps), [false, true]);
+}
+
+#[test]
+fn a_rare_point_is_awaited_during_each_action_that_has_reached_it() {
+    let (runs, _) = Campaign::new(ACTIONS, Exact, AUTO).complete();
+    for (action, kind) in [("`compact`", "command"), ("`transfer`", "command"), ("wipe", "wipe")] {
+        let is_during = |name: &String| name.contains(&format!(" during {action}"));
+        let run = runs.iter().find(|run| run.tried().iter().any(is_during)).unwrap();
+        let steps = Vec::from_iter(run.plan.script.iter().map(|step| &step.act));
+        let is_watched = |pair: &[&Act]| matches!(pair, [Act::Inject { fault, .. }, _, Act::Watch { .. }] if fault.kind() == kind);
+        assert!(steps.windows(3).any(is_watched), "{action}");
+    }
 }

@@ -75,8 +75,9 @@ pub(super) struct File {
     /// The faults to inject, again and again. Attention: without this key `kill`, `pause`, `links`
     /// and `partition` are injected, or more: see `default_faults`. `faults: []` turns all faults off.
     pub(super) faults: Option<Vec<Spanned<FaultFile>>>,
-    /// The faults of a workload without `faults`: `basic` by default, and `extended` with containers.
-    /// Without this key, the search also tries a few other faults, such as a full disk in exact runs.
+    /// The faults of a workload without `faults`: `basic` by default, and `extended` with containers. Beside `faults` it
+    /// adds those kinds that are not listed there. Without both keys, the search also tries a few other faults, such as a
+    /// full disk in exact runs.
     pub(super) default_faults: Option<DefaultFaults>,
     /// A script instead of random faults: what happens step by step, and what must be seen. With a
     /// script there are no other clients unless `clients` is set, and `duration` is a limit: 120s by

@@ -10,7 +10,7 @@ use super::{checks, own};
 use crate::MAX_DURATION;
 use chaos_check::check::PropertyExt;
 use chaos_node::{Nanos, NodeId, Operation, Profile};
-use chaos_plan::faults::{self, DefaultFaults, Source, disk, reset, upgrade};
+use chaos_plan::faults::{self, DefaultFaults, FaultFile, Source, disk, reset, upgrade};
 use chaos_plan::notation::units::{OneOf, Rate, Time};
 use chaos_plan::notation::{Diagnostic, Document, Location, Spanned, Tree};
 use chaos_plan::plan::{MOST_NODES, NO_MODEL, Property, TargetPlan, Timeouts};
@@ -93,6 +93,7 @@ impl Loader<'_> {
         let (document, profile, scripted) = (self.document, profile(&subject), raw.steps.is_some());
         let mut duration = self.duration(raw.duration.clone(), scripted)?;
         let checks = checks::properties(self.document, &raw, &profile, &target)?;
+        let implied_faults = implied_faults(&raw);
         let (faults, script) = self.faults(&mut raw, (&target, &subject), nodes, duration)?;
         if scripted && raw.duration.is_none() {
             duration = duration.max(script::waits(&script).min(MAX_DURATION) + duration / 2);
@@ -126,7 +127,7 @@ impl Loader<'_> {
             has_default_keys: raw.keys.is_none(),
             has_default_clients: raw.clients.is_none(),
             has_default_faults: raw.faults.is_none() && raw.default_faults.is_none(),
-            implied_faults: implied_faults(raw.faults.is_some(), raw.default_faults),
+            implied_faults,
             cold_keys: 0,
             hot_keys: hot,
             operations: operations[0].clone(),
@@ -203,7 +204,15 @@ impl Loader<'_> {
         let written = (raw.steps.is_some() || target.is_test())
             .then(Vec::new)
             .or(raw.faults.as_mut().map(std::mem::take));
-        let faults = reader.faults(written, raw.default_faults.unwrap_or(self.defaults.faults))?;
+        let level = match &written {
+            None => raw.default_faults.or(Some(self.defaults.faults)),
+            Some(listed) if listed.is_empty() => None,
+            Some(_) => raw.default_faults,
+        };
+        let mut faults = level.map(|level| reader.default_faults(level)).unwrap_or_default();
+        let listed = reader.faults(written.unwrap_or_default())?;
+        faults.retain(|default| listed.iter().all(|own| own.kind != default.kind));
+        faults.extend(listed);
         let api = self.client_api(raw, (target, subject), nodes)?;
         let script = script::read(reader, raw.steps.take(), api)?;
         let all: Vec<_> = faults.iter().chain(script::sources(&script)).collect();
@@ -372,7 +381,7 @@ impl Loader<'_> {
             |node| target.server.as_ref().is_some_and(|server| server.exposes(NodeId(node), name));
         let message = match (faults.iter().any(|fault| fault.kind == name), (1..=nodes).any(can)) {
             (true, false) => {
-                "the fault `upgrade` needs the new command: add `upgrade:` beside `run:`"
+                "the fault `upgrade` needs the new version: add `upgrade:` beside `run:`, `image:` or `compose:`"
             }
             (false, true) => "no node would be upgraded: add `- upgrade: {}` to `faults`",
             _ => return Ok(()),
@@ -611,10 +620,12 @@ fn stem(file: &str) -> String {
     stem.unwrap_or_else(|| "workload".to_owned())
 }
 
-fn implied_faults(are_listed: bool, level: Option<DefaultFaults>) -> Vec<&'static str> {
-    match (are_listed, level) {
-        (false, None) => vec![disk::KIND.name, reset::KIND.name],
-        (false, Some(DefaultFaults::Extended | DefaultFaults::Thorough)) => vec![reset::KIND.name],
+fn implied_faults(raw: &File) -> Vec<&'static str> {
+    let is_reset = |fault: &Spanned<FaultFile>| matches!(fault.value, FaultFile::Reset(_));
+    match (&raw.faults, raw.default_faults) {
+        (None, None) => vec![disk::KIND.name, reset::KIND.name],
+        (Some(listed), _) if listed.is_empty() || listed.iter().any(is_reset) => Vec::new(),
+        (_, Some(DefaultFaults::Extended | DefaultFaults::Thorough)) => vec![reset::KIND.name],
         _ => Vec::new(),
     }
 }

@@ -116,7 +116,8 @@ pub(super) struct TargetSettings {
     patience: Option<Time>,
     /// Who runs the nodes of your server, as they see it: `ordinary` for programs that refuse to run as root.
     user: Option<User>,
-    /// The command that starts a node of your server after the fault `upgrade`.
+    /// The new version for the fault `upgrade`. Beside `run` it is a command. Beside `image` or `build` it is an image, or a
+    /// directory such as `./next` with its Dockerfile. Beside `compose` it is a file that overrides the project.
     upgrade: Option<String>,
     /// A command that prints the version of your server, for the report.
     version: Option<String>,
@@ -329,13 +330,13 @@ impl TargetReader<'_> {
             ("image", raw.image.is_some()),
             ("build", raw.build.is_some()),
             ("user", raw.user.is_some()),
-            ("upgrade", raw.upgrade.is_some()),
         ];
         if let Some((key, _)) = others.into_iter().find(|(_, is_set)| *is_set) {
             let message = format!("the Compose file says how nodes start: remove `{key}`");
             return Err(self.document.mistake(place, message));
         }
         let named = ComposePlan {
+            upgrade: raw.upgrade.take(),
             files,
             profiles: raw.profiles.clone().map(|it| it.value).unwrap_or_default(),
             serving: raw.service.clone().map(|it| it.value.0).unwrap_or_default(),

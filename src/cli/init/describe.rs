@@ -105,6 +105,7 @@ mod tests {
                 port,
             });
             let compose = ComposePlan {
+                upgrade: None,
                 files: Vec::new(),
                 profiles: Vec::new(),
                 without: Vec::new(),

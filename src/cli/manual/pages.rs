@@ -33,6 +33,7 @@ const PAGES: &[Page] = pages! {
     "first-workload" "guides/INIT"
     "orders" "guides/ORDERS"
     "invariants" "guides/INVARIANTS"
+    "operators" "guides/OPERATORS"
     "jepsen" "guides/JEPSEN"
     "tests" "guides/YOUR_TESTS"
     "maelstrom" "guides/MAELSTROM"

@@ -108,7 +108,7 @@ fn protect_working_directory(arenas: &Arenas, targets: &[&TargetPlan]) -> Result
 /// The versions of the programs under test that are installed. Exact runs ask them in a guest.
 pub fn versions(needs: &WorldNeeds<'_>, targets: &Targets) -> Vec<String> {
     let manifests = needs.manifests(targets);
-    let images = manifests.iter().flat_map(|it| it.containers.values()).map(|it| &it.image);
+    let images = manifests.iter().flat_map(|it| it.all_versions()).map(|it| &it.image);
     let images = images.map(|(name, id)| format!("{name} (image {})", id.short()));
     images.chain(needs.printed_versions(targets)).collect()
 }

@@ -37,7 +37,7 @@ const MOST_SERVICES: usize = 500;
 /// Reads a file by its path from the project's directory, usually with [`read_text`].
 pub type Files<'a> = &'a dyn Fn(&Path) -> io::Result<String>;
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Project {
     /// `COMPOSE_PROJECT_NAME`, or else the top-level `name`, or else the name of the directory.
     pub name: String,
@@ -63,7 +63,7 @@ pub struct Selection<'a> {
 }
 
 /// What did not keep the project from being read.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Problems {
     /// Compose would not start the project on this machine: a variable or an env file is missing, for example.
     pub errors: BTreeSet<String>,

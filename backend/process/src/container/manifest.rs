@@ -12,6 +12,9 @@ use std::path::PathBuf;
 pub struct Manifest {
     /// By the name of the role, which is empty for a target without roles.
     pub containers: BTreeMap<String, Container>,
+    /// The new versions of those that the fault `upgrade` replaces. The network and the lifecycle stay the old ones.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub upgrades: BTreeMap<String, Container>,
     /// The tree with bind mounts, secrets and configs.
     pub files: Option<Digest>,
     /// The [blobs that chaos itself needs](super::support) in an exact run, by their paths.
@@ -277,7 +280,12 @@ impl Manifest {
         checks.map(Check::startup).max().unwrap_or_default()
     }
 
+    /// The containers before and after an upgrade.
+    pub fn all_versions(&self) -> impl Iterator<Item = &Container> {
+        self.containers.values().chain(self.upgrades.values())
+    }
+
     pub fn trees(&self) -> BTreeSet<&Digest> {
-        self.containers.values().map(|container| &container.tree).chain(&self.files).collect()
+        self.all_versions().map(|container| &container.tree).chain(&self.files).collect()
     }
 }

@@ -80,7 +80,7 @@ impl<'a> Mounts<'a> {
                 return Source::Volume { name, is_shared, is_seeded: true };
             }
             compose::Source::Content(text) => {
-                let key = format!("content {} {}", service.name, mount.target);
+                let key = format!("content {} {} {text}", service.name, mount.target);
                 if self.secrets.values().any(|secret| text.contains(secret)) {
                     let (name, mode) = (self.name(key), mount.mode.unwrap_or(0o644));
                     return Source::Text { name, text: text.clone(), mode };

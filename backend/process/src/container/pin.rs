@@ -47,8 +47,10 @@ pub fn pin(server: &ServerPlan, sources: &Sources<'_>) -> Result<String, PinErro
         Some(compose) => project::load(compose).map_err(PinError::Project)?,
         None => of_roles(server)?,
     };
+    let upgraded = upgraded(server, &project).map_err(PinError::Project)?;
     let (store, excluded) = (Store::open()?, vec![std::path::absolute(sources.out)?]);
-    let from_environment = secrets::from_environment(&project);
+    let versions = [&project, &upgraded];
+    let from_environment = versions.into_iter().flat_map(secrets::from_environment).collect();
     let mut pinner = Pinner {
         store: &store,
         sources,
@@ -64,14 +66,17 @@ pub fn pin(server: &ServerPlan, sources: &Sources<'_>) -> Result<String, PinErro
         containers.insert(service.name.clone(), pinner.container(service)?);
     }
     pinner.name_ignored_keys();
+    let upgrades = pinner.upgrades(&upgraded, &containers)?;
     pinner.warnings.append(&mut pinner.mounts.warnings);
     let entries = &pinner.mounts.entries;
     let snapshot = (!entries.is_empty()).then(|| store.snapshot(entries, &excluded));
     let what = "cannot copy the bind mounts".to_owned();
     let files = snapshot.transpose().map_err(|error| PinError::Image { what, error })?;
     let (support, warnings) = (support::collect(&store)?, pinner.warnings.into_iter().collect());
-    let from_files = secrets::from_files(&project, &directory);
-    let manifest = Manifest { containers, files, support, warnings, from_environment, from_files };
+    let from_files =
+        versions.into_iter().flat_map(|version| secrets::from_files(version, &directory)).collect();
+    let manifest =
+        Manifest { containers, upgrades, files, support, warnings, from_environment, from_files };
     Ok(store.add_blob(&serde_json::to_vec(&manifest).map_err(io::Error::from)?)?.to_string())
 }
 
@@ -80,21 +85,15 @@ fn of_roles(server: &ServerPlan) -> io::Result<(Project, PathBuf)> {
     let own = ("", &server.image, &server.build, server.run.as_deref().unwrap_or_default());
     let roles = server.roles.iter().map(|it| (&*it.name, &it.image, &it.build, &*it.run));
     let contained = roles.chain([own]).filter(|it| it.1.is_some() || it.2.is_some());
-    let service = |(name, image, build, run): (&str, &Option<String>, &Option<String>, &str)| {
-        let build = build.as_ref().map(|context| compose::Build {
-            context: context.into(),
-            dockerfile: Path::new(context).join("Dockerfile"),
-            ..compose::Build::default()
-        });
-        Service {
+    let service =
+        |(name, image, build, run): (&str, &Option<String>, &Option<String>, &str)| Service {
             name: name.to_owned(),
             image: image.clone(),
-            build,
+            build: build.as_deref().map(build_in),
             entrypoint: (!run.is_empty()).then(|| ["/bin/sh", "-c", run].map(Into::into).into()),
             replicas: 1,
             ..Service::default()
-        }
-    };
+        };
     let project = Project {
         name: "chaos".to_owned(),
         files: Vec::new(),
@@ -104,6 +103,31 @@ fn of_roles(server: &ServerPlan) -> io::Result<(Project, PathBuf)> {
         variables: BTreeSet::new(),
     };
     Ok((project, env::current_dir()?))
+}
+
+fn build_in(directory: &str) -> compose::Build {
+    let dockerfile = Path::new(directory).join("Dockerfile");
+    compose::Build { context: directory.into(), dockerfile, ..compose::Build::default() }
+}
+
+/// The project after the fault `upgrade` has reached all its nodes.
+fn upgraded(server: &ServerPlan, old: &Project) -> Result<Project, String> {
+    if let Some(compose) = &server.compose {
+        return project::load_upgraded(compose, old);
+    }
+    let mut new = old.clone();
+    for service in &mut new.services {
+        let role = server.roles.iter().find(|role| role.name == service.name);
+        match role.map_or(&server.upgrade, |role| &role.upgrade) {
+            // No name of an image begins like that.
+            Some(path) if path.starts_with(['.', '/']) => {
+                (service.image, service.build) = (None, Some(build_in(path)));
+            }
+            Some(image) => (service.image, service.build) = (Some(image.clone()), None),
+            None => {}
+        }
+    }
+    Ok(new)
 }
 
 struct Pinner<'a> {
@@ -118,13 +142,40 @@ struct Pinner<'a> {
     warnings: BTreeSet<String>,
 }
 
-impl Pinner<'_> {
+impl<'a> Pinner<'a> {
+    /// The containers of the services that differ in the upgraded project.
+    fn upgrades(
+        &mut self,
+        upgraded: &'a Project,
+        old: &BTreeMap<String, Container>,
+    ) -> Result<BTreeMap<String, Container>, PinError> {
+        let (before, mut upgrades) =
+            (std::mem::replace(&mut self.project, upgraded), BTreeMap::new());
+        for service in upgraded.services.iter().filter(|new| !before.services.contains(new)) {
+            let mut service = service.clone();
+            // Its default name is that of the old image, which `--images` may supply.
+            service.image.get_or_insert_with(|| self.default_image(&service.name) + "-upgrade");
+            let (container, label) = (self.container(&service)?, label(&service));
+            if container.lifecycle.is_job {
+                self.warnings
+                    .insert(format!("{label} is a job, so it does not run again in an upgrade"));
+            } else if container == old[&service.name] {
+                self.warnings
+                    .insert(format!("`upgrade` changes nothing in the container of {label}"));
+            }
+            upgrades.insert(service.name, container);
+        }
+        Ok(upgrades)
+    }
+
+    /// The name of the image that a service builds, unless it states one.
+    fn default_image(&self, service: &str) -> String {
+        let own = if service.is_empty() { "node" } else { service };
+        format!("{}-{own}", self.project.name).to_lowercase()
+    }
+
     fn container(&mut self, service: &Service) -> Result<Container, PinError> {
-        let label = if service.name.is_empty() {
-            "the target".to_owned()
-        } else {
-            format!("`{}`", service.name)
-        };
+        let label = label(service);
         let invalid = |why: String| PinError::Project(format!("{label}: {why}"));
         if let Some(path) = self.mounts.missing(service) {
             return Err(invalid(format!(
@@ -211,11 +262,7 @@ impl Pinner<'_> {
         };
         let builder = self.project.services.iter().find(builds).filter(|_| service.build.is_none());
         let service = builder.unwrap_or(service);
-        let own = if service.name.is_empty() { "node" } else { &service.name };
-        let name = service
-            .image
-            .clone()
-            .unwrap_or_else(|| format!("{}-{own}", self.project.name).to_lowercase());
+        let name = service.image.clone().unwrap_or_else(|| self.default_image(&service.name));
         let key = service
             .build
             .as_ref()
@@ -343,6 +390,10 @@ impl Pinner<'_> {
             self.warnings.insert(format!("these keys are ignored: {}", each.join(", ")));
         }
     }
+}
+
+fn label(service: &Service) -> String {
+    if service.name.is_empty() { "the target".to_owned() } else { format!("`{}`", service.name) }
 }
 
 fn environment(

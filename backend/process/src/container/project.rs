@@ -7,6 +7,7 @@ use chaos_plan::notation::did_you_mean;
 use chaos_plan::plan::MOST_NODES;
 use chaos_plan::plan::server::{ComposePlan, Mistake, PublishedPort, RolePlan};
 use chaos_plan::targets;
+use std::collections::BTreeSet;
 use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf, absolute};
@@ -26,7 +27,7 @@ pub fn workload_of(file: &Path) -> String {
 pub fn read(workload: &str, mut plan: ComposePlan) -> Result<targets::Project, Mistake> {
     let mistake = |message| Mistake { key: "compose", message };
     let beside = Path::new(workload).parent().unwrap_or(Path::new(""));
-    for file in &mut plan.files {
+    for file in plan.files.iter_mut().chain(&mut plan.upgrade) {
         let found = [compose::joined(beside, file), PathBuf::from(&file)];
         let found = found.into_iter().find(|path| path.is_file());
         let missing =
@@ -34,6 +35,7 @@ pub fn read(workload: &str, mut plan: ComposePlan) -> Result<targets::Project, M
         *file = found.ok_or_else(missing).map_err(mistake)?.to_string_lossy().into_owned();
     }
     let (project, _) = load(&plan).map_err(mistake)?;
+    let upgraded = load_upgraded(&plan, &project).map_err(mistake)?;
     let mut services: Vec<&Service> = project.services.iter().collect();
     if plan.serving.is_empty() {
         let publishes = |it: &&&Service| it.ports.iter().any(|port| port.is_published);
@@ -52,8 +54,10 @@ pub fn read(workload: &str, mut plan: ComposePlan) -> Result<targets::Project, M
         name: service.name.clone(),
         nodes: service.replicas as u16,
         faults: faults(service, &project),
+        upgrade: plan.upgrade.clone().filter(|_| !upgraded.services.contains(service)),
         ..RolePlan::default()
     };
+    let roles = services.iter().map(role).collect();
     for service in &services {
         let ports = service.ports.iter().filter(|port| port.is_published && port.is_tcp);
         plan.published.extend(ports.map(|port| PublishedPort {
@@ -64,7 +68,7 @@ pub fn read(workload: &str, mut plan: ComposePlan) -> Result<targets::Project, M
     }
     let periods = services.iter().filter_map(|service| service.health.as_ref()?.start_period);
     let start_period = periods.max().map_or(Nanos::ZERO, Nanos::from);
-    Ok(targets::Project { roles: services.iter().map(role).collect(), plan, start_period })
+    Ok(targets::Project { roles, plan, start_period })
 }
 
 /// The faults that may be injected into a service, unless all may.
@@ -128,6 +132,24 @@ pub(super) fn load(plan: &ComposePlan) -> Result<(Project, PathBuf), String> {
     project.services.retain(|service| service.replicas > 0);
     check(&project, plan)?;
     Ok((project, directory))
+}
+
+/// The project with the file `upgrade` on top, if it has one.
+pub(super) fn load_upgraded(plan: &ComposePlan, old: &Project) -> Result<Project, String> {
+    let Some(file) = &plan.upgrade else { return Ok(old.clone()) };
+    let files = plan.files.iter().chain([file]).cloned().collect();
+    let (new, _) = load(&ComposePlan { files, ..plan.clone() })?;
+    let sizes = |project: &Project| -> BTreeSet<_> {
+        project.services.iter().map(|service| (service.name.clone(), service.replicas)).collect()
+    };
+    if let Some((name, _)) = sizes(old).symmetric_difference(&sizes(&new)).next() {
+        return Err(format!(
+            "`{file}` adds, removes or scales `{name}`, but an upgrade can only replace containers: change that in the project itself"
+        ));
+    } else if new.services == old.services {
+        return Err(format!("`{file}` changes no service: give one of them its new `image`"));
+    }
+    Ok(new)
 }
 
 fn check(project: &Project, plan: &ComposePlan) -> Result<(), String> {

@@ -54,7 +54,7 @@ pub(super) fn from_files(project: &Project, directory: &Path) -> BTreeSet<(Strin
 impl Manifest {
     /// The variables of all containers and their hooks.
     fn variables(&self) -> impl Iterator<Item = (&String, &String)> {
-        self.containers.values().flat_map(|container| {
+        self.all_versions().flat_map(|container| {
             container.env.iter().chain(container.post_start.iter().flat_map(|hook| &hook.env))
         })
     }

@@ -1,7 +1,7 @@
 //! The user's own command as a fault, such as a failover, a compaction or a membership change.
 //!
 //! It **may** do whatever the command does, and lasts until that and its `heal` have exited. It **never** overlaps with
-//! another such fault. A run whose `heal` does not succeed is inconclusive. With `restart` it owns the downtime of its
+//! another such fault, except where the search starts two at once. A run whose `heal` does not succeed is inconclusive. With `restart` it owns the downtime of its
 //! victims: no other fault stops or starts them, and their exit is no crash.
 
 use super::source::{Draw, Keys, Reader, Victims, keys, one_of};
@@ -60,6 +60,7 @@ impl Keys for CommandFile {
             heal: heal.clone(),
             restart,
             timeout,
+            overlaps: false,
         }))
     }
 }
@@ -73,6 +74,9 @@ pub struct Command {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub restart: bool,
     pub timeout: Nanos,
+    /// Whether it also starts while another command is under way.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub overlaps: bool,
 }
 
 /// One of the two commands.

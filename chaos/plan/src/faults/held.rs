@@ -18,15 +18,17 @@ pub struct Done {
     pub(super) stopping: BTreeMap<NodeId, usize>,
     /// The faults whose [`Order::Idle`] is not over.
     pub(super) idling: BTreeSet<usize>,
+    /// The nodes that have changed their version in this round of an upgrade, and whether that was to the old one.
     pub(super) upgraded: Vec<NodeId>,
+    pub(super) rolls_back: bool,
     /// In this round of a rolling restart.
     pub(super) restarted: Vec<NodeId>,
-    command: Option<ActiveCommand>,
+    /// By their faults.
+    commands: BTreeMap<usize, ActiveCommand>,
 }
 
 #[derive(Debug)]
 struct ActiveCommand {
-    fault: usize,
     running: Vec<NodeId>,
     unhealed: Vec<NodeId>,
     /// The victims to kill before the healing.
@@ -44,7 +46,7 @@ impl Done {
             .collect()
     }
 
-    /// Returns its victims: none if the command of another fault is under way. It restarts only nodes that run.
+    /// Returns its victims: none if another command is under way that it must not overlap. It restarts only nodes that run.
     pub(super) fn begin_command(
         &mut self,
         fault: usize,
@@ -55,13 +57,13 @@ impl Done {
         nodes.retain(|node| {
             !(command.restart && (held(&self.killers, *node) || held(&self.pausers, *node)))
         });
-        if self.command.is_some() || nodes.is_empty() {
+        if !(self.commands.is_empty() || command.overlaps) || nodes.is_empty() {
             return Vec::new();
         }
         let unhealed = if command.heal.is_some() { nodes.clone() } else { Vec::new() };
         let unstopped =
             if command.restart { hold(&mut self.killers, &nodes, fault) } else { Vec::new() };
-        self.command = Some(ActiveCommand { fault, running: nodes.clone(), unhealed, unstopped });
+        self.commands.insert(fault, ActiveCommand { running: nodes.clone(), unhealed, unstopped });
         orders.extend(nodes.iter().map(|&node| Order::Run { fault, node, stage: Stage::Run }));
         nodes
     }
@@ -70,7 +72,7 @@ impl Done {
     pub fn executed(&mut self, fault: usize, node: NodeId) {
         self.idling.remove(&fault);
         self.stopping.retain(|other, its| (*other, *its) != (node, fault));
-        if let Some(command) = self.command.as_mut().filter(|it| it.fault == fault) {
+        if let Some(command) = self.commands.get_mut(&fault) {
             command.running.retain(|other| *other != node);
         }
     }
@@ -78,9 +80,8 @@ impl Done {
     /// A fault's time is over: takes back what it did, unless another fault does the same. False if it has to wait
     /// for the world.
     pub fn end(&mut self, fault: usize, orders: &mut Vec<Order>) -> bool {
-        let Done { killers, pausers, lifted, stopping, idling, command, .. } = self;
-        if let Some(own) = command.as_mut().filter(|it| it.fault == fault && it.running.is_empty())
-        {
+        let Done { killers, pausers, lifted, stopping, idling, commands, .. } = self;
+        if let Some(own) = commands.get_mut(&fault).filter(|own| own.running.is_empty()) {
             orders.extend(own.unstopped.drain(..).map(Order::Kill));
             own.running = std::mem::take(&mut own.unhealed);
             orders.extend(own.running.iter().map(|&node| Order::Run {
@@ -89,8 +90,8 @@ impl Done {
                 stage: Stage::Heal,
             }));
         }
-        command.take_if(|it| it.fault == fault && it.running.is_empty());
-        if command.as_ref().is_some_and(|it| it.fault == fault)
+        commands.retain(|other, command| *other != fault || !command.running.is_empty());
+        if commands.contains_key(&fault)
             || stopping.values().any(|its| *its == fault)
             || idling.contains(&fault)
         {

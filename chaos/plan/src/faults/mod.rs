@@ -91,7 +91,7 @@ faults! {
     idle::{Idle, IdleFile},
 }
 
-/// The faults of a workload without `faults`.
+/// A set of faults with their default settings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum DefaultFaults {

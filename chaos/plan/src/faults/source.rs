@@ -202,28 +202,17 @@ pub struct Reader<'a> {
 }
 
 impl Reader<'_> {
-    /// The faults that the file has, or the default ones if it has no `faults`.
-    pub fn faults(
-        &mut self,
-        written: Option<Vec<Spanned<FaultFile>>>,
-        defaults: DefaultFaults,
-    ) -> Result<Vec<Source>, Diagnostic> {
-        let Some(written) = written else {
-            // Some faults need more nodes than a small cluster has.
-            let read = |fault: FaultFile| fault.source(self).ok().map(|it| self.possible(it));
-            let more = defaults
-                .of_compose()
-                .into_iter()
-                .filter(|_| self.names.are_services())
-                .filter_map(read);
-            let more = more.map(|source| Source { is_compose_default: true, ..source });
-            return Ok(defaults
-                .faults(self.nodes)
-                .into_iter()
-                .filter_map(read)
-                .chain(more)
-                .collect());
-        };
+    /// The default faults of this level, unless the cluster is too small for them.
+    pub fn default_faults(&self, level: DefaultFaults) -> Vec<Source> {
+        let read = |fault: FaultFile| fault.source(self).ok().map(|it| self.possible(it));
+        let more = level.of_compose().into_iter().filter(|_| self.names.are_services());
+        let more =
+            more.filter_map(read).map(|source| Source { is_compose_default: true, ..source });
+        level.faults(self.nodes).into_iter().filter_map(read).chain(more).collect()
+    }
+
+    /// The faults that the file lists.
+    pub fn faults(&mut self, written: Vec<Spanned<FaultFile>>) -> Result<Vec<Source>, Diagnostic> {
         let (mut sources, mut strikes) = (Vec::new(), 0);
         for fault in written {
             self.place = fault.place;

@@ -48,7 +48,7 @@ pub enum Order {
     },
     /// Delete the files of a killed node.
     Wipe(NodeId),
-    /// A killed node starts with its new command from now on.
+    /// A killed node starts with its other version from now on: the new one, or after that the old one.
     Upgrade(NodeId),
     /// A node that is being shut down starts as a new container.
     Recreate {
@@ -286,7 +286,7 @@ impl Strike<'_> {
         killed
     }
 
-    /// Upgrades the next node, unless one is down. Returns it.
+    /// Changes the version of the next node, unless one is down. Returns it.
     pub(super) fn upgrade(&mut self, stop: Option<Stop>) -> Vec<NodeId> {
         let next = self.next_in_turn(|done| &mut done.upgraded);
         let stopped = match stop.filter(|_| (self.limits)(Trouble::Terminate).is_none()) {

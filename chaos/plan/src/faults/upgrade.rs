@@ -1,7 +1,8 @@
-//! A rolling upgrade: each injection stops one more node, which starts with its new command and its old files.
+//! A rolling upgrade: each injection stops one more node, which starts with its new version and its old files.
 //!
-//! It **may** kill the node, or shut it down as [`terminate`](super::terminate) does. It **never** begins while another
-//! node is down, or upgrades a node twice.
+//! It **may** kill the node, or shut it down as [`terminate`](super::terminate) does. With `rollback` it **may** return the
+//! nodes to their old version, one after the other, and upgrade them again. It **never** begins while another node is
+//! down, or changes its direction before all nodes have the same version.
 
 use super::source::{Draw, Keys, Reader, keys};
 use super::strike::{Strike, Struck};
@@ -13,7 +14,7 @@ use serde::{Deserialize, Serialize};
 
 pub const KIND: Kind = Kind {
     name: "upgrade",
-    about: "one node after the other stops, and starts with the command `upgrade` of your server",
+    about: "one node after the other stops, and starts with the version that `upgrade` of your target names",
     by_default: false,
     outage: Some(Outage::Killed),
 };
@@ -28,6 +29,9 @@ keys! {
         signal: Option<Signal>,
         /// As in `terminate`.
         grace: Option<Time>,
+        /// Whether the nodes return to their old version once all have the new one, and are then upgraded again: false by
+        /// default.
+        rollback: Option<bool>,
     }
 }
 
@@ -35,7 +39,8 @@ impl Keys for UpgradeFile {
     fn read(self, _: &Reader<'_>) -> Result<Draw, Diagnostic> {
         let stop = Stop { signal: self.signal, grace: self.grace.map(|time| time.0) };
         let stop = self.graceful.unwrap_or(stop != Stop::default()).then_some(stop);
-        Ok(Draw::new(move |_| Upgrade { stop }))
+        let rollback = self.rollback.unwrap_or_default();
+        Ok(Draw::new(move |_| Upgrade { stop, rollback }))
     }
 }
 
@@ -44,10 +49,17 @@ pub struct Upgrade {
     /// None kills the node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stop: Option<Stop>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub rollback: bool,
 }
 
 impl Strikes for Upgrade {
     fn strike(&self, strike: &mut Strike<'_>) -> Struck {
-        Struck::nodes("upgrade", strike.upgrade(self.stop))
+        let done = &mut *strike.done;
+        if self.rollback && strike.nodes.iter().all(|node| done.upgraded.contains(node)) {
+            (done.upgraded, done.rolls_back) = (Vec::new(), !done.rolls_back);
+        }
+        let what = if done.rolls_back { "roll back" } else { "upgrade" };
+        Struck::nodes(what, strike.upgrade(self.stop))
     }
 }

@@ -214,6 +214,8 @@ pub enum Condition {
     Responding,
     /// The operations of the last [`Act::Load`] are over.
     Idle,
+    /// The faults that steps have ended are over: their commands and their nodes have exited.
+    Healed,
 }
 
 /// Some nodes, or all if it names none, without others.

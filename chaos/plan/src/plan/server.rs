@@ -85,7 +85,7 @@ pub struct ServerPlan {
     /// Who its nodes believe to be.
     #[serde(default, skip_serializing_if = "User::is_own")]
     pub user: User,
-    /// The command that starts a node after the fault `upgrade`.
+    /// The new version for the fault `upgrade`: a command, or for a container an image or a directory such as `./next`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub upgrade: Option<String>,
     /// The command that prints the version.
@@ -146,6 +146,9 @@ impl StatusRequest {
 pub struct ComposePlan {
     /// Later ones override earlier ones.
     pub files: Vec<String>,
+    /// A further file, which the fault `upgrade` applies to one container after the other.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub upgrade: Option<String>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub profiles: Vec<String>,
     /// The services that are left out.
@@ -196,7 +199,7 @@ pub struct RolePlan {
     /// `ordinary` for programs that refuse to run as root.
     #[serde(default, skip_serializing_if = "User::is_own")]
     pub user: User,
-    /// The command that starts a node after the fault `upgrade`.
+    /// The new version for the fault `upgrade`: a command, or for a container an image or a directory such as `./next`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub upgrade: Option<String>,
     /// The names of the faults that may be injected into its nodes: all by default. A fault of the network needs both
@@ -380,7 +383,7 @@ impl ServerPlan {
         role.into_iter().chain(own).chain([node.to_string()])
     }
 
-    /// The command that starts a node after its upgrade.
+    /// The new version of a node: a command, an image, a directory or a Compose file.
     pub fn upgrade_of(&self, node: NodeId) -> Option<&str> {
         self.role_of(node).map_or(&self.upgrade, |role| &role.upgrade).as_deref()
     }

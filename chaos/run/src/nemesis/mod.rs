@@ -449,6 +449,7 @@ mod tests {
     use chaos_plan::faults::partition::{Partition, Shape};
     use chaos_plan::faults::pause::Pause;
     use chaos_plan::faults::terminate::{Stop, Terminate};
+    use chaos_plan::faults::upgrade::Upgrade;
     use chaos_plan::faults::{Fault, NodeSpec, Order, View, no_limits};
     use chaos_plan::plan::{Moment, Plan, PlannedFault};
     use chaos_workload::{draw, load};
@@ -551,6 +552,7 @@ mod tests {
             run,
             heal,
             timeout: Nanos(99),
+            overlaps: false,
         });
         let mut nemesis =
             Nemesis::new(&plan([10, 20, 50].map(|at| (at, 5, command.clone())).into()), no_limits);
@@ -566,8 +568,14 @@ mod tests {
     fn a_command_that_restarts_heals_while_its_node_is_down_and_no_kill_interferes() {
         let (node, view) = (NodeId(1), View::default());
         let (run, heal) = ("a".to_owned(), Some("b".to_owned()));
-        let command =
-            Command { restart: true, victims: NodeSpec::Node(node), run, heal, timeout: Nanos(99) };
+        let command = Command {
+            restart: true,
+            victims: NodeSpec::Node(node),
+            run,
+            heal,
+            timeout: Nanos(99),
+            overlaps: false,
+        };
         let mut nemesis =
             Nemesis::new(&plan(vec![(10, 20, command.into()), (15, 0, kill(1))]), no_limits);
         let order = |stage| Order::Run { fault: 0, node, stage };
@@ -576,6 +584,37 @@ mod tests {
         assert_eq!(nemesis.act(Nanos(15), &view), []);
         assert_eq!(nemesis.act(Nanos(30), &view), [Order::Kill(node), order(Stage::Heal)]);
         assert_eq!(nemesis.executed(0, node, Nanos(40)), [Order::Start(node)]);
+    }
+
+    #[test]
+    fn commands_that_overlap_end_independently() {
+        let (node, view) = (NodeId(1), View::default());
+        let (victims, run, timeout) = (NodeSpec::Node(node), "a".to_owned(), Nanos(99));
+        let command = Command { restart: false, victims, run, heal: None, timeout, overlaps: true };
+        let mut nemesis = Nemesis::new(&plan(vec![(10, 5, command.into()); 2]), no_limits);
+        assert_eq!(nemesis.act(Nanos(20), &view).len(), 2);
+        nemesis.act(Nanos(30), &view);
+        nemesis.executed(1, node, Nanos(40));
+        assert!(nemesis.is_waiting());
+        nemesis.executed(0, node, Nanos(50));
+        let ends = Vec::from_iter(nemesis.records().iter().map(|record| record.ended));
+        assert_eq!(ends, [Some(Nanos(50)), Some(Nanos(40))]);
+    }
+
+    #[test]
+    fn a_rollback_begins_when_all_nodes_are_upgraded() {
+        for (rollback, expected) in [(false, "uuuuu"), (true, "uuuuurrrrruu")] {
+            let upgrade = |at: u64| (10 * at, 1, Upgrade { stop: None, rollback }.into());
+            let mut nemesis = Nemesis::new(&plan((1..=12).map(upgrade).collect()), no_limits);
+            while let Some(at) = nemesis.next() {
+                nemesis.act(at, &View::default());
+            }
+            let applied = nemesis.records().into_iter().filter(|record| record.applied.is_some());
+            assert_eq!(
+                String::from_iter(applied.map(|record| record.what[..1].to_owned())),
+                expected
+            );
+        }
     }
 
     #[test]

@@ -2,6 +2,8 @@
 //!
 //! A class is a pair of operations of one thread, so a thread pool has a class for almost every pair. Therefore a class
 //! on files is listed only if it is the first before its second operation, or the first after its first one.
+//!
+//! A class that the run of an [action](crate::search::actions) has revealed is awaited during that action.
 
 use super::amounts::FIRST_WRITES;
 use super::children::matters;
@@ -9,10 +11,11 @@ use super::{Finished, PlanGenerator, Proposal};
 use crate::facts::machine_log::{Feature, Sighting};
 use crate::faults::Fault;
 use crate::plan::{Io, IoPoint};
+use crate::search::actions::{Action, is_action};
 use crate::search::ledger::{EntryId, RUN};
 use crate::search::listed::{ListedFault, role_of};
 use crate::search::schedule::Share;
-use crate::search::situation::{self, Data, Episode, Moment, Situation, Victim, Watch};
+use crate::search::situation::{self, Cause, Data, Episode, Moment, Situation, Victim, Watch};
 use crate::search::state::State;
 use crate::search::{LIST, limits};
 use crate::world::WorldKind;
@@ -22,7 +25,7 @@ const NAME: &str = "I/O points";
 /// Each power cut is one sample of what the disk may lose.
 const POWER_CUTS: usize = 3;
 /// A point that a run reaches this often is assumed to need only writes, and no restart.
-const FREQUENT: u64 = 16;
+pub(in crate::search) const FREQUENT: u64 = 16;
 /// Bounds the entries of a program whose file names are all different.
 pub(super) const MAX_CLASSES: usize = 400;
 
@@ -34,6 +37,8 @@ struct Class {
     /// The cheapest with which it was reached.
     data: Data,
     count: u64,
+    /// The index of the action in whose run it was first seen.
+    action: Option<usize>,
     entries: Vec<EntryId>,
 }
 
@@ -60,19 +65,8 @@ fn has_followers(state: &State, fault: &ListedFault) -> bool {
     state.faults.iter().any(|other| other.role == fault.role && other.victim == Victim::Follower)
 }
 
-/// The part of a run that an episode takes. Each has to repeat what makes its data expensive.
-fn size(state: &State, data: Data) -> u64 {
-    match data {
-        _ if state.workload.target.is_election() => RUN,
-        Data::Tiny | Data::Empty => 1,
-        Data::Long => 2,
-        Data::Aged(_) | Data::Writes(..=FIRST_WRITES) => RUN / 2,
-        Data::Writes(_) => RUN,
-    }
-}
-
 impl Points {
-    fn add(&mut self, state: &mut State, sighting: &Sighting, data: Data) {
+    fn add(&mut self, state: &mut State, sighting: &Sighting, data: Data, action: Option<usize>) {
         let Feature::Point(point) = &sighting.feature else { return };
         let role = role_of(&state.workload, sighting.node);
         // The state of a client of other services is in those services.
@@ -94,7 +88,7 @@ impl Points {
                 if applies && may_wait(state, listed) {
                     let watch = Watch { point: IoPoint { occurrence: 1, ..point.clone() }, peer };
                     let (count, entries) = (sighting.count, Vec::new());
-                    classes.push(Class { watch, fault, data, count, entries });
+                    classes.push(Class { watch, fault, data, count, action, entries });
                 }
             }
         }
@@ -107,7 +101,11 @@ impl Points {
         let (fault, Watch { point, peer }) = (&state.faults[new.fault], &new.watch);
         // A disk error or a dead peer fails the next operation, whatever came before.
         let (mut has_after, mut has_before) = (!fault.form().kills() || peer.is_some(), false);
+        let cause = new.cause(state).map(|action| action.origin);
         for known in &mut self.0 {
+            if known.cause(state).map(|action| action.origin) != cause {
+                continue;
+            }
             if (known.fault, &known.watch) == (new.fault, &new.watch) {
                 if new.data < known.data {
                     (known.data, known.count) = (new.data, new.count);
@@ -124,8 +122,10 @@ impl Points {
         if (has_after && has_before) || is_excluded {
             return;
         }
-        let name = format!("{}{} {point}", fault.name, peer.map_or("", |_| " when a peer is"));
-        let size = if is_optional { 0 } else { size(state, new.data) };
+        let during = new.cause(state).map(|action| format!(" during {}", action.name));
+        let whose = peer.map_or("", |_| " when a peer is");
+        let name = format!("{}{whose} {point}{}", fault.name, during.unwrap_or_default());
+        let size = if is_optional { 0 } else { new.size(state) };
         for _ in 0..if matches!(fault.form(), Fault::PowerCut(_)) { POWER_CUTS } else { 1 } {
             new.entries.push(state.ledger.add(NAME, name.clone(), size));
         }
@@ -134,6 +134,23 @@ impl Points {
 }
 
 impl Class {
+    /// The action without which it is probably not reached. The run of an action also has frequent points of its writes.
+    fn cause<'s>(&self, state: &'s State) -> Option<&'s Action> {
+        self.action.filter(|_| self.count < FREQUENT).map(|index| &state.actions[index])
+    }
+
+    /// The part of a run that an episode takes. Each has to repeat what makes its data expensive.
+    fn size(&self, state: &State) -> u64 {
+        match self.data {
+            _ if state.workload.target.is_election() => RUN,
+            _ if self.cause(state).is_some_and(|action| !action.is_repeatable()) => RUN,
+            Data::Tiny | Data::Empty => 1,
+            Data::Long => 2,
+            Data::Aged(_) | Data::Writes(..=FIRST_WRITES) => RUN / 2,
+            Data::Writes(_) => RUN,
+        }
+    }
+
     /// A rare point is first awaited while a follower catches up, and a frequent one at the leader. After a miss, the
     /// other node restarts.
     fn episode(&self, state: &State, id: EntryId, seed: u64) -> Episode {
@@ -144,6 +161,19 @@ impl Class {
         if has_followers(state, &state.faults[self.fault]) && self.watch.peer.is_none() {
             episode.victim =
                 if is_rare == entry.was_missed { Victim::Leader } else { Victim::Follower };
+        }
+        if let Some(index) = self.action
+            && (is_rare || (entry.was_missed && state.actions[index].is_repeatable()))
+        {
+            let role = match self.watch.peer {
+                Some(Victim::Node(role)) => role,
+                _ => state.faults[self.fault].role,
+            };
+            let may_be_remote =
+                is_rare && entry.was_missed && has_followers(state, &state.faults[self.fault]);
+            let is_local = state.actions[index].role == role && !may_be_remote;
+            episode.cause = Some(Cause { action: index, is_local });
+            episode.victim = if may_be_remote { Victim::Follower } else { Victim::Leader };
         }
         Episode { name: entry.name.clone(), watch: Some(self.watch.clone()), ..episode }
     }
@@ -156,18 +186,19 @@ impl PlanGenerator for Points {
             let fault = &state.faults[class.fault];
             let after = class.watch.point.after.as_ref().map(|operation| operation.io);
             let has_all_files = !matches!(after, Some(Io::Truncate | Io::Rename | Io::Remove));
-            let group = (state.is_suspect(fault), class.data, fault.role);
+            let group = (state.is_suspect(fault), class.data, fault.role, class.size(state));
             for (repetition, &id) in class.entries.iter().enumerate() {
                 let attempt = repetition + usize::from(state.ledger[id].was_missed);
                 let is_rare = class.count < FREQUENT;
-                let rank = (group.0, class.data, attempt, fault.role, has_all_files, is_rare);
+                let late = (class.cause(state).is_none(), fault.role, has_all_files, is_rare);
+                let rank = (group.0, class.data, attempt, late);
                 pending.extend(state.ledger.is_pending(id).then_some((rank, group, class, id)));
             }
         }
         pending.sort_by_key(|(rank, _, class, _)| (*rank, class.fault));
-        let (_, first, &Class { data, .. }, _) = *pending.first()?;
+        let (_, first @ (_, data, _, size), ..) = *pending.first()?;
         pending.retain(|(_, group, ..)| *group == first);
-        pending.truncate((RUN / size(state, data)) as usize);
+        pending.truncate((RUN / size) as usize);
         // Many systems survive no power cut.
         pending.sort_by_key(|(.., class, _)| {
             matches!(state.faults[class.fault].form(), Fault::PowerCut(_))
@@ -180,8 +211,17 @@ impl PlanGenerator for Points {
 
     fn observe(&mut self, state: &mut State, run: &Finished<'_>) {
         let data = if run.data == Data::Empty { Data::Tiny } else { run.data };
+        let is_tried = |action: &Action| action.entry.is_some_and(|id| run.tries.contains(&id));
+        let action = state.actions.iter().position(is_tried);
+        // Nothing says which points of any other run need its actions.
+        if action.is_none()
+            && !state.actions.is_empty()
+            && run.result.plan.all_faults().any(is_action)
+        {
+            return;
+        }
         for sighting in &run.result.reached {
-            self.add(state, sighting, data);
+            self.add(state, sighting, data, action);
         }
     }
 }

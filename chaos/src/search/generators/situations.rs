@@ -1,7 +1,7 @@
 //! Every single condition, then each fault with each other condition, and then random combinations.
 //!
-//! The single conditions are the *sweep*: each fault at each victim under the usual conditions, and each other moment,
-//! load and kind of data with one fault.
+//! The single conditions are the *sweep*: each action, each fault at each victim under the usual conditions, and each other
+//! moment, load and kind of data with one fault.
 
 use super::amounts::FIRST_WRITES;
 use super::{Finished, PlanGenerator, Proposal};
@@ -11,7 +11,7 @@ use crate::search::listed::ListedFault;
 use crate::search::schedule::Share;
 use crate::search::situation::{self, Data, Load, Moment, Situation, Victim};
 use crate::search::state::State;
-use crate::search::{Scope, limits};
+use crate::search::{Scope, actions, limits, patterns};
 use crate::workload::Workload;
 use crate::world::WorldKind;
 use chaos_node::Rng;
@@ -24,6 +24,8 @@ const BLOCK: u32 = 4096;
 #[derive(Default)]
 struct Situations {
     entries: BTreeMap<EntryId, Listed>,
+    /// Each has a run of its own for one action or a pair, by their indexes.
+    actions: BTreeMap<EntryId, Vec<usize>>,
 }
 
 #[derive(Clone, Copy)]
@@ -42,14 +44,17 @@ enum Tier {
 
 pub(super) fn open(state: &mut State, weight: u64) -> Option<Share> {
     let mut situations = Situations::default();
+    situations.add_actions(state);
     situations.add(state, &initial(state));
-    (!state.faults.is_empty()).then(|| Share::new(NAME, weight, situations))
+    (!state.faults.is_empty() || !state.actions.is_empty())
+        .then(|| Share::new(NAME, weight, situations))
 }
 
 /// The number of situations in the sweep.
 pub fn sweep_length(workload: &Workload, world: WorldKind) -> u64 {
-    let all = initial(&State::new(workload, world, Scope::WHOLE));
-    all.iter().filter(|listed| listed.tier == Tier::Sweep).count() as u64
+    let state = State::new(workload, world, Scope::WHOLE);
+    let situations = initial(&state).into_iter().filter(|listed| listed.tier == Tier::Sweep);
+    (state.actions.len() + situations.count()) as u64
 }
 
 fn initial(state: &State) -> Vec<Listed> {
@@ -112,6 +117,22 @@ fn variations(state: &State, index: usize) -> Vec<Situation> {
 }
 
 impl Situations {
+    fn add_actions(&mut self, state: &mut State) {
+        let singles = (0..state.actions.len()).map(|index| vec![index]);
+        let pairs = if state.scope.has_list { actions::pairs(&state.actions) } else { Vec::new() };
+        for indexes in singles.chain(pairs.into_iter().map(Vec::from)) {
+            if state.deal() {
+                let names =
+                    Vec::from_iter(indexes.iter().map(|index| &*state.actions[*index].name));
+                let id = state.ledger.add(NAME, names.join(" together with "), RUN);
+                if let [only] = indexes[..] {
+                    state.actions[only].entry = Some(id);
+                }
+                self.actions.insert(id, indexes);
+            }
+        }
+    }
+
     fn add(&mut self, state: &mut State, all: &[Listed]) {
         for &listed @ Listed { situation, tier } in all {
             if (state.scope.has_list || tier == Tier::Sweep) && state.deal() {
@@ -142,8 +163,17 @@ impl PlanGenerator for Situations {
             (state.is_suspect(&state.faults[situation.fault]), *tier, situation.setting())
         };
         let pending = self.entries.iter().filter(|(id, _)| state.ledger.is_pending(**id));
+        let first = pending.clone().map(|(_, listed)| listed).min_by_key(|listed| rank(listed));
+        if let Some((id, indexes)) =
+            self.actions.iter().find(|(id, _)| state.ledger.is_pending(**id))
+            && (indexes.len() == 1 || first.is_none_or(|first| first.tier != Tier::Sweep))
+        {
+            let plan = patterns::actions::plan(state, &state.ledger[*id].name, indexes, seed);
+            let strategy = if indexes.len() == 1 { SWEEP } else { NAME };
+            return Some(Proposal::new(strategy, plan, Some(*id)));
+        }
         let (mut situations, mut tries, mut strategy) = (Vec::new(), Vec::new(), NAME);
-        if let Some((_, first)) = pending.clone().min_by_key(|(_, listed)| rank(listed)) {
+        if let Some(first) = first {
             let role = |listed: &Listed| state.faults[listed.situation.fault].group();
             let mut room = RUN;
             for (id, listed @ Listed { situation, .. }) in pending {

@@ -387,6 +387,11 @@ impl Builder<'_> {
         self.on_key(write, key)
     }
 
+    pub(super) fn operation(&mut self, operation: &Operation) -> PlannedOperation {
+        let planned = self.generator.hot(&[(operation, 1)], &mut self.rng);
+        self.paced(planned)
+    }
+
     fn on_key(&mut self, mut operation: PlannedOperation, key: &Value) -> PlannedOperation {
         if operation.op.key != Value::Nil && *key != Value::Nil {
             operation.op.key = key.clone();

@@ -6,13 +6,13 @@ use super::builder::{Builder, DOWNTIME, LEADER, all, only};
 use super::faults::{Faults, is_disk_error};
 use super::{CHURN_CLIENTS, COLD_KEYS, elections, has_cold_keys, replicas};
 use crate::client::padding;
-use crate::faults::NodeSpec;
+use crate::faults::{Fault, NodeSpec};
 use crate::plan::script::{Act, Condition, NodeRef, Selection, except};
 use crate::plan::{AllowedLoss, Plan, PlannedOperation};
 use crate::search::situation::{Data, Episode, Load, Moment, Victim, Watch};
 use crate::search::state::State;
-use crate::workload::draw;
-use chaos_node::{Nanos, Rng};
+use crate::workload::{Workload, draw};
+use chaos_node::{Nanos, NodeId, Rng};
 
 /// More than the connections of a usual pool.
 const SATURATING_CLIENTS: u16 = 32;
@@ -29,7 +29,7 @@ const LONGEST_START: Nanos = Nanos::from_secs(10);
 const LONGEST_REAL_WINDOW: Nanos = Nanos::from_secs(5);
 
 const CRASHED: &str = "crashed";
-const VICTIM: &str = "victim";
+pub(super) const VICTIM: &str = "victim";
 
 pub(in crate::search) fn plan(state: &State, episodes: &[Episode], seed: u64) -> Option<Plan> {
     let (mut workload, first) = (draw::choose(&state.workload, seed), episodes[0].situation);
@@ -51,22 +51,18 @@ pub(in crate::search) fn plan(state: &State, episodes: &[Episode], seed: u64) ->
         (Data::Writes(_), _) => padding::MAX_SIZE / 500,
         _ => 0,
     }));
-    let (role, rng) = (state.faults[first.fault].role, &mut Rng::stream(seed, "episodes"));
-    let faults = Faults::sample(&workload, state.world, role, rng);
-    let window = workload.allowed_loss.and_then(AllowedLoss::window);
-    let window =
-        window.filter(|window| state.world.is_deterministic() || *window <= LONGEST_REAL_WINDOW);
-    let builder = Builder::new(&workload, state.world, faults, seed)?;
-    let mut run = Run { builder, load, data, window };
+    let mut run =
+        Run { load, data, ..Run::new(state, &workload, state.faults[first.fault].role, seed)? };
     for (index, episode) in (0..).zip(episodes) {
         run.builder.mark(&episode.name, index, episodes.len() as u64);
         if episode.situation.data != data {
             run.data = episode.situation.data;
         }
-        match &episode.watch {
-            Some(watch) if workload.target.is_election() => {
+        match (&episode.watch, episode.cause) {
+            (Some(watch), _) if workload.target.is_election() => {
                 elections::at_point(&mut run.builder, episode, watch);
             }
+            (Some(watch), Some(cause)) => run.during_action(&state.actions, episode, watch, cause),
             _ => run.play(episode),
         }
     }
@@ -77,8 +73,8 @@ pub(in crate::search) fn plan(state: &State, episodes: &[Episode], seed: u64) ->
     Some(plan)
 }
 
-struct Run<'a> {
-    builder: Builder<'a>,
+pub(super) struct Run<'a> {
+    pub builder: Builder<'a>,
     load: Load,
     /// What the next episode has to store first.
     data: Data,
@@ -86,7 +82,18 @@ struct Run<'a> {
     window: Option<Nanos>,
 }
 
-impl Run<'_> {
+impl<'a> Run<'a> {
+    /// A run under the usual conditions, whose faults are for this role.
+    pub fn new(state: &State, workload: &'a Workload, role: NodeId, seed: u64) -> Option<Run<'a>> {
+        let faults =
+            Faults::sample(workload, state.world, role, &mut Rng::stream(seed, "episodes"));
+        let window = workload.allowed_loss.and_then(AllowedLoss::window);
+        let window = window
+            .filter(|window| state.world.is_deterministic() || *window <= LONGEST_REAL_WINDOW);
+        let builder = Builder::new(workload, state.world, faults, seed)?;
+        Some(Run { builder, load: Load::Usual, data: Data::Tiny, window })
+    }
+
     fn play(&mut self, episode: &Episode) {
         if self.data == Data::Empty {
             self.load = Load::Idle;
@@ -111,7 +118,7 @@ impl Run<'_> {
         }
     }
 
-    fn work(&mut self) {
+    pub fn work(&mut self) {
         let mut operations = self.builder.lasting_writes(2);
         operations.extend(self.builder.mixed(2));
         self.builder.work(operations, all());
@@ -274,37 +281,42 @@ impl Run<'_> {
                 && (is_disk_error || (self.window.is_some() && !episode.fault.kills()))
         });
         if crash.is_none() || !episode.is_suspect {
-            self.demand_service();
+            self.demand_service(&only(VICTIM));
         }
-        // Only a restart shows whether the node has saved what it acknowledged during the fault, and after it.
         if let Some(crash) = crash {
             self.builder.await_listening(only(VICTIM));
-            let writes = self.builder.lasting_writes(2);
-            self.builder.work(writes, all());
-            if let Some(window) = self.window {
-                self.builder.wait(window + DOWNTIME);
-            }
-            self.builder.inject(crash, Some(only(VICTIM)), VICTIM);
-            self.builder.wait(DOWNTIME);
-            self.builder.end(VICTIM);
-            self.demand_service();
+            self.crash_after_writes(crash, Some(only(VICTIM)));
         }
     }
 
-    fn demand_service(&mut self) {
+    /// Only a restart shows whether a node has saved what it acknowledged during a fault, and after it.
+    pub fn crash_after_writes(&mut self, crash: &Fault, on: Option<Selection>) {
+        let writes = self.builder.lasting_writes(2);
+        self.builder.work(writes, all());
+        if let Some(window) = self.window {
+            self.builder.wait(window + DOWNTIME);
+        }
+        self.builder.inject(crash, on, VICTIM);
+        self.builder.wait(DOWNTIME);
+        self.builder.end(VICTIM);
+        self.demand_service(&only(VICTIM));
+    }
+
+    /// The cluster must serve, and these nodes must respond and return the latest writes.
+    pub fn demand_service(&mut self, at: &Selection) {
         let key = self.builder.hot_key();
         self.builder.load(Vec::new(), all());
-        self.builder.await_listening(only(VICTIM));
+        self.builder.await_listening(at.clone());
         self.builder.await_service(&all());
         if self.builder.workload.is_external && self.builder.workload.nodes > 1 {
-            self.builder.await_response(&only(VICTIM));
+            self.builder.await_response(at);
         }
-        self.builder.read_back(only(VICTIM));
+        self.builder.read_back(at.clone());
         self.builder.await_with_writes(Condition::Writes(1), &key, &all());
     }
 
     /// The first, the last and a few between them are not overwritten.
-    fn writes(&mut self, count: u64) -> Vec<PlannedOperation> {
+    pub fn writes(&mut self, count: u64) -> Vec<PlannedOperation> {
         let mut writes = Vec::new();
         for index in 0..count {
             if index % SOME_WRITES.max(count / 8) == 0 || index + 1 == count {
@@ -332,7 +344,7 @@ impl Run<'_> {
     }
 }
 
-fn reference(victim: Victim) -> NodeRef {
+pub(super) fn reference(victim: Victim) -> NodeRef {
     match victim {
         Victim::Follower => NodeRef::Follower,
         Victim::Node(node) => NodeRef::Spec(NodeSpec::Node(node)),

@@ -7,6 +7,7 @@
 //!
 //! A pattern demands nothing. If a reaction does not come, the script ends, and the run is checked like any other.
 
+pub(super) mod actions;
 mod builder;
 mod churn;
 mod crash_loop;

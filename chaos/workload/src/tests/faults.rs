@@ -36,3 +36,28 @@ fn an_entry_is_read_as_the_fault_that_it_was_written_for() {
         assert_eq!(forms(&fault.entry(&Names::default()).unwrap()), [fault]);
     }
 }
+
+#[test]
+fn default_faults_add_the_kinds_that_are_not_listed() {
+    let kinds = |keys: &str| {
+        let workload = crate::load("w", &format!("target: raft\n{keys}"), &crate::test_targets());
+        Vec::from_iter(workload.unwrap().faults.iter().map(|source| source.kind)).join(" ")
+    };
+    let listed = "faults: [wipe: {}, kill: { victims: [n1] }]";
+    assert_eq!(kinds(listed), "wipe kill");
+    assert_eq!(
+        kinds(&format!("{listed}\ndefault_faults: basic")),
+        "pause links partition wipe kill"
+    );
+    assert_eq!(kinds("faults: []\ndefault_faults: basic"), "");
+}
+
+#[test]
+fn a_script_can_submit_its_longest_value() {
+    let text = "target: raft\nsteps: [submit: { bytes: 100000 }]";
+    let plan = crate::draw::plan(&crate::load("w", text, &crate::test_targets()).unwrap(), 1);
+    let chaos_plan::plan::script::Act::Submit { operations, .. } = &plan.script[0].act else {
+        panic!("{:?}", plan.script);
+    };
+    assert_eq!(operations[0].value.plain().len(), 100_000);
+}

@@ -169,7 +169,7 @@ impl Launcher for Containers {
             let port = self.container(place.node).and_then(|it| it.network.port);
             place.first_port = port.unwrap_or(place.first_port);
         }
-        let mounts = self.manifest.containers.values().flat_map(|it| &it.mounts);
+        let mounts = self.manifest.all_versions().flat_map(|it| &it.mounts);
         let shared = mounts.filter_map(|mount| match &mount.source {
             Source::Files { name, is_shared: true } => Some(name),
             _ => None,
@@ -213,7 +213,8 @@ impl Launcher for Containers {
 
     fn launch(&self, site: &Site, start: Start) -> io::Result<(Vec<NodeCommand>, Nanos)> {
         let node = start.node;
-        let Some(mut container) = self.container(node).cloned() else {
+        let upgraded = self.manifest.upgrades.get(self.role(node)).filter(|_| start.is_upgraded());
+        let Some(mut container) = upgraded.or(self.container(node)).cloned() else {
             return self.commands.launch(site, start);
         };
         let (place, hostname) = (site.place(node), self.hostname(node, start.layer));
@@ -238,7 +239,8 @@ impl Launcher for Containers {
             image: self.trees.directory(&container.tree)?,
             files: self.manifest.files.as_ref().map(|it| self.trees.directory(it)).transpose()?,
             disk: place.data.clone(),
-            layer: start.layer,
+            // A writable layer fits only the image on which it was written.
+            layer: start.layer + start.version_changes,
             is_first: start.number == 1,
             drive: place.drive.clone(),
             output: antithesis::directory(place),

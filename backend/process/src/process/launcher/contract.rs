@@ -299,9 +299,16 @@ pub struct Start {
     pub is_new: bool,
     /// Whether it gets the arguments of `first_boot`.
     pub is_first_boot: bool,
-    pub is_upgraded: bool,
-    /// How many writable layers a container has had before.
+    /// How often it has changed between its old and its new version.
+    pub version_changes: u32,
+    /// How many writable layers the fault `recreate` has replaced.
     pub layer: u32,
+}
+
+impl Start {
+    pub fn is_upgraded(&self) -> bool {
+        self.version_changes % 2 == 1
+    }
 }
 
 /// What a line of output means.

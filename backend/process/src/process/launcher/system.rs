@@ -88,7 +88,7 @@ impl Launcher for Installed {
 
     fn launch(&self, site: &Site, start: Start) -> io::Result<(Vec<NodeCommand>, Nanos)> {
         let place = site.place(start.node);
-        let mut launch = if start.is_upgraded {
+        let mut launch = if start.is_upgraded() {
             self.system.launch_upgraded(place)
         } else {
             self.system.launch(place)

@@ -91,6 +91,7 @@ impl Script {
                 .iter()
                 .all(|node| start.responding.contains(node) || !self.responsive.contains(node)),
             Condition::Idle => self.load.is_over(),
+            Condition::Healed => !self.is_healing,
         }
     }
 
@@ -114,6 +115,7 @@ impl Script {
                 (format!("{nodes} to listen"), format!("no open port at {}", names(&silent)))
             }
             Condition::Responding => (format!("a response of {nodes}"), "none".to_owned()),
+            Condition::Healed => ("the faults to end".to_owned(), "an active one".to_owned()),
             Condition::Idle => {
                 ("the operations to finish".to_owned(), "unfinished ones".to_owned())
             }

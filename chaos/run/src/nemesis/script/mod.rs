@@ -94,6 +94,8 @@ pub struct Script {
     counted: Option<Sent>,
     /// Its faults that have not ended, by their index in the nemesis.
     held: BTreeMap<usize, Held>,
+    /// Whether a fault whose time is over still waits for the world.
+    is_healing: bool,
     /// When it began. The times of the nemesis count from then.
     origin: Nanos,
     has_patterns: bool,
@@ -165,6 +167,7 @@ impl Script {
             awaits_orders: false,
             load: Load::new(plan),
             held: BTreeMap::new(),
+            is_healing: false,
             points: Points::default(),
         })
     }
@@ -317,6 +320,7 @@ impl Script {
                 }
             };
             let act = start.act.clone();
+            self.is_healing = nemesis.is_waiting();
             match self.judge(&act, &start, now) {
                 Progress::Done => self.leave(&act),
                 Progress::Waiting(until) if now < self.limit => {

@@ -71,7 +71,10 @@ impl Script {
                 awaited.push(when.clone());
                 if armed.len() < MOST_ARMED && armed.values().all(|other| *other != when) {
                     armed.insert(nemesis.faults.len(), when.clone());
-                    wishes.push(Wish::Order(Order::Arm { fault: nemesis.faults.len() }));
+                    // The command of the step before must not pass the point before that is armed.
+                    let runs = |wish: &Wish| matches!(wish, Wish::Order(Order::Run { .. }));
+                    let place = wishes.iter().position(runs).unwrap_or(wishes.len());
+                    wishes.insert(place, Wish::Order(Order::Arm { fault: nemesis.faults.len() }));
                     let fault = fault.clone();
                     nemesis.faults.push(PlannedFault {
                         at: now,

@@ -70,7 +70,7 @@ impl Faults {
             Order::Wipe(node) => {
                 nodes[node].wipe().map_err(|error| format!("cannot wipe {node}: {error}"))?;
             }
-            Order::Upgrade(node) => nodes[node].upgrade(),
+            Order::Upgrade(node) => nodes[node].change_version(),
             Order::Pause(node) => {
                 let missed = nodes[node].hold(Hold::Pause) == Signalled::Dead;
                 self.misses.extend(missed.then_some((decided, node)));

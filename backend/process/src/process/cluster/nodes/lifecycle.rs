@@ -36,7 +36,7 @@ pub fn launch(context: &mut Context, node: &mut Node, now: Nanos) -> Result<Nano
         number: node.starts,
         is_new,
         is_first_boot: false,
-        is_upgraded: node.is_upgraded,
+        version_changes: node.version_changes,
         layer: node.layer,
     };
     let notes = node.disk.power_on(site.spec.seed, start);

@@ -72,7 +72,7 @@ pub struct Node {
     pub(super) is_joining: bool,
     /// A `command` will restart it. Until then, no exit is a crash.
     pub may_exit: bool,
-    pub(super) is_upgraded: bool,
+    pub(super) version_changes: u32,
     /// See [`Start::layer`](crate::process::launcher::Start::layer).
     pub(super) layer: u32,
     pub(super) ready: bool,
@@ -113,7 +113,7 @@ impl Node {
             is_new: true,
             is_joining: false,
             may_exit: false,
-            is_upgraded: false,
+            version_changes: 0,
             layer: 0,
             ready: false,
             crashed: None,
@@ -194,9 +194,9 @@ impl Node {
         self.disk.wipe()
     }
 
-    /// Its next start runs the new version.
-    pub fn upgrade(&mut self) {
-        self.is_upgraded = true;
+    /// Its next start runs its other version.
+    pub fn change_version(&mut self) {
+        self.version_changes += 1;
     }
 
     /// Its next start ends a fault, and does not wait for its dependencies.

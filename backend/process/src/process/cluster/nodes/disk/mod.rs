@@ -256,7 +256,7 @@ mod tests {
             node: NodeId(1),
             number: 2,
             is_new: false,
-            is_upgraded: false,
+            version_changes: 0,
             layer: 0,
         };
         disk.power_on(1, start).unwrap();
