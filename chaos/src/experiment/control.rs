@@ -22,7 +22,9 @@ pub async fn description(lab: Lab, run: Case) -> Option<Diagnosis> {
     lab.learn(&run);
     let violation = foremost(&run.outcomes)?;
     let mut plan = control::plan(&run.plan.as_executed(&run.execution), violation.property);
-    plan.duration = plan.duration.min(run.execution.phases.end);
+    // The duration of a script is only a limit, and the wait for a recovery has no load.
+    let phases = run.execution.phases;
+    plan.duration = plan.duration.min(phases.healed.unwrap_or(phases.end));
     let calm = lab.execute(Purpose::Control, plan).await?;
     if violation.property != Property::RECOVERY {
         return control::diagnose(&calm.plan, &calm.execution, foremost(&calm.outcomes)?);
