@@ -54,7 +54,7 @@ fn default_faults_add_the_kinds_that_are_not_listed() {
 
 #[test]
 fn a_script_can_submit_its_longest_value() {
-    let text = "target: raft\nsteps: [submit: { bytes: 100000 }]";
+    let text = "target: raft\nsteps: [submit: { count: 1, bytes: 100000 }]";
     let plan = crate::draw::plan(&crate::load("w", text, &crate::test_targets()).unwrap(), 1);
     let chaos_plan::plan::script::Act::Submit { operations, .. } = &plan.script[0].act else {
         panic!("{:?}", plan.script);
