@@ -125,7 +125,7 @@ fn workload(kind: &str, case: &Case, setup: Setup) -> Value {
 fn judge(run: &Run, kind: &str, case: &Case, setup: Setup) -> Result<Option<Observed>, String> {
     let ended = &run.ended;
     if kind == "upgrade" && setup.launcher == Launcher::Hosted {
-        ensure!(ended.err.contains("`upgrade` needs the new command"), "no reason: {ended}");
+        ensure!(ended.err.contains("`upgrade` needs the new version"), "no reason: {ended}");
         return run.exited_with(64).map(|()| None);
     }
     if kind == "recreate" {
