@@ -43,8 +43,10 @@ impl KnownPoints for PointsBefore {
             (source.has_default_interval, source.has_default_length) = (true, true);
         }
         let key = |seen: &Sighting| (role_of(&workload, seen.node), seen.feature.clone());
-        let state =
+        let mut state =
             State::new(&workload, WorldKind::Exact, Scope { is_auto: true, ..Scope::WHOLE });
+        // No action gets a run of its own here, so the points of runs with actions count like any others.
+        state.actions.clear();
         let schedule = Schedule(vec![points::open(&state, 1)?]);
         Some(Box::new(NewPoints {
             search: Search::with(state, schedule),
