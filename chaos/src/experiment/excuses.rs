@@ -155,9 +155,8 @@ const EXPIRY: Excuse = Excuse {
         let tests_expiry =
             plan.all_faults().any(|fault| matches!(fault, Fault::Idle(_) | Fault::DateJump(_)));
         let is_stated = plan.lineage.is_none() || plan.has_written_steps();
-        let phases = execution.phases;
-        let is_late =
-            phases.healed.is_some_and(|healed| phases.recovered >= Some(healed + MIN_AGE));
+        let healed = execution.phases.healed;
+        let is_late = healed.is_some_and(|healed| end_of_wait(run) >= Some(healed + MIN_AGE));
         if tests_expiry || (is_stated && !is_late) {
             return Vec::new();
         }
@@ -187,7 +186,13 @@ const EXPIRY: Excuse = Excuse {
 /// An ordinary run may last this long, so a system under test must keep its data for that time.
 const MIN_AGE: Nanos = Nanos::from_secs(10);
 
-/// The violated properties whose evidence has old data, each with the age of that data when the cluster served again.
+/// When the final reads had succeeded, and the wait for the other operations was over.
+fn end_of_wait(Case { execution, .. }: &Case) -> Option<Nanos> {
+    let compared = Samples::of(execution, Stage::Operations).map(|(stamp, _)| stamp.time);
+    execution.phases.recovered.max(compared)
+}
+
+/// The violated properties whose evidence has old data, each with the age of that data at the end of the wait.
 fn old_data(case: &Case) -> impl Iterator<Item = (Property, Nanos)> {
     let (history, phases) = (&case.execution.history, case.execution.phases);
     // Expiry makes no value up.
@@ -206,7 +211,7 @@ fn old_data(case: &Case) -> impl Iterator<Item = (Property, Nanos)> {
         let oldest = history
             .iter()
             .find(|event| is_vague || involved.iter().any(|own| is_involved(event, own)))?;
-        let end = violation.time?.min(phases.recovered.or(phases.healed)?);
+        let end = violation.time?.min(end_of_wait(case).or(phases.healed)?);
         let age = end.saturating_sub(Nanos(oldest.time.0));
         (age >= MIN_AGE).then_some((violation.property, age))
     })
