@@ -1,3 +1,0 @@
-//! This crate has moved to `contracts/transactions`.
-
-pub use contract::*;
