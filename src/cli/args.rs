@@ -17,7 +17,7 @@ const EXIT_CODES: &str = "\
 Exit codes:
     0  all runs are valid
     1  a property was violated
-    2  unknown: a check gave up, or a run was inconclusive
+    2  unknown: a run was inconclusive, evidence is missing, or --deny-warnings met a warning
     3  replay: the saved failure did not reproduce
    64  error on the command line, in a workload or in a history
    69  the machine lacks something, or results could not be saved

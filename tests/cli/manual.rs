@@ -39,8 +39,10 @@ fn help_and_version_succeed() {
 #[test]
 fn the_manual_is_in_the_program() {
     let help = |topic: &[&str]| Home::new().chaos(&[&["help"], topic].concat());
-    assert!(help(&[]).code(0).out.contains("  start           The whole loop"));
-    assert!(help(&["start"]).code(0).out.contains("(`chaos help compose`)"));
+    assert!(help(&[]).code(0).out.contains("  start           Your first workload"));
+    for name in ["start", "tutorial", "server"] {
+        assert!(help(&[name]).code(0).out.contains("(`chaos help compose`)"));
+    }
     assert!(help(&["run"]).code(0).out.contains("Usage: chaos run"));
     assert!(help(&["composer"]).code(64).err.contains("  compose "));
 }

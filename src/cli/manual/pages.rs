@@ -22,14 +22,12 @@ macro_rules! pages {
 const PAGES: &[Page] = pages! {
     "start" "getting-started/START"
     "install" "getting-started/INSTALL"
-    "tutorial" "getting-started/TUTORIAL"
     "runs" "getting-started/RUNS"
     "systems" "getting-started/SYSTEMS"
     "raft" "guides/YOUR_RAFT"
     "lock" "guides/YOUR_LOCK"
     "compose" "guides/COMPOSE"
     "antithesis" "guides/ANTITHESIS"
-    "server" "guides/YOUR_SERVER"
     "first-workload" "guides/INIT"
     "orders" "guides/ORDERS"
     "invariants" "guides/INVARIANTS"
@@ -58,6 +56,9 @@ const PAGES: &[Page] = pages! {
     "limits" "reference/LIMITS"
     "glossary" "reference/GLOSSARY"
 };
+
+/// Further names of the page `start`.
+const PARTS_OF_START: [&str; 2] = ["tutorial", "server"];
 
 macro_rules! examples {
     ($($name:literal $path:literal)*) => {
@@ -94,7 +95,9 @@ pub(in crate::cli) fn help(topic: &[String]) -> Result<ExitCode, Failure> {
         example.text.to_owned()
     } else {
         let topic = topic.join(" ");
-        let found = PAGES.iter().find(|page| page.name.eq_ignore_ascii_case(&topic));
+        let is_start = PARTS_OF_START.iter().any(|name| name.eq_ignore_ascii_case(&topic));
+        let name = if is_start { "start" } else { &topic };
+        let found = PAGES.iter().find(|page| page.name.eq_ignore_ascii_case(name));
         with_commands(
             found
                 .ok_or_else(|| {
