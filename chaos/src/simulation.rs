@@ -3,7 +3,7 @@
 use crate::check::{Outcome, Property, Status, Verdict, Violation, check, foremost, noticed};
 use crate::diagnostic::Diagnostic;
 use crate::plan::{Plan, Size};
-use crate::search::simulated_patterns;
+use crate::search::simulated_scripts;
 use crate::seeds::{FILE, Seeds};
 use crate::shrink::{Deadline, Interrupt, Trials, shrink};
 use crate::story::{Run, words};
@@ -25,8 +25,8 @@ use std::{env, fs, thread};
 
 /// The longest time for shrinking a failure.
 const SHRINKING: Duration = Duration::from_secs(60);
-/// The seeds are followed by one run with patterns for each so many of them.
-const SEEDS_PER_PATTERN: usize = 8;
+/// The seeds are followed by one run with a generated script for each so many of them.
+const SEEDS_PER_SCRIPT: usize = 8;
 
 /// Tests a system in simulated clusters: see [`Simulation`].
 pub fn sim(target: &'static dyn Target) -> Simulation {
@@ -215,13 +215,13 @@ impl Runs {
             Some(seed) => (std::slice::from_ref(seed), 0),
             None => (known.seeds(), self.runs as usize),
         };
-        let patterns = simulated_patterns(&self.workload);
-        let with_patterns = |seed: u64| patterns.as_ref()?(seed);
-        let more = if patterns.is_some() { new / SEEDS_PER_PATTERN } else { 0 };
-        // A saved seed does not say which release sampled its faults, nor whether it had patterns.
+        let scripts = simulated_scripts(&self.workload);
+        let with_script = |seed: u64| scripts.as_ref()?(seed);
+        let more = if scripts.is_some() { new / SEEDS_PER_SCRIPT } else { 0 };
+        // A saved seed does not say which release sampled its faults, nor whether it had a generated script.
         let plans = |seed: &u64| {
             let mut plans: Vec<Plan> = Vec::new();
-            for plan in draw::possible_plans(&self.workload, *seed).chain(with_patterns(*seed)) {
+            for plan in draw::possible_plans(&self.workload, *seed).chain(with_script(*seed)) {
                 plans.extend((!plans.contains(&plan)).then_some(plan));
             }
             plans
@@ -231,8 +231,8 @@ impl Runs {
             Some(plan) => plan.clone(),
             None => {
                 let seed = (index - saved.len()) as u64;
-                let pattern = seed.checked_sub(new as u64).and_then(with_patterns);
-                pattern.unwrap_or_else(|| draw::plan(&self.workload, seed))
+                let script = seed.checked_sub(new as u64).and_then(with_script);
+                script.unwrap_or_else(|| draw::plan(&self.workload, seed))
             }
         };
         let world = self.simulator();

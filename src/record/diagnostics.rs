@@ -220,7 +220,7 @@ fn of_totals(workload: &WorkloadStart, part: &Part, runs: &Runs) -> Vec<Diagnost
         Some(diagnostic) => all.push(diagnostic),
         None => {
             for (kind, count) in &part.injections {
-                // Patterns take most runs, and leave out the faults that wait for an event.
+                // Generated scripts take most runs, and leave out the faults that wait for an event.
                 let had_its_chance = count.due >= MISSES / 2 || part.tally.runs() >= MISSES;
                 if count.injected == 0 && had_its_chance {
                     let (kind, attempts) = (kind.clone(), count.due);

@@ -120,7 +120,7 @@ pub struct RunRecord {
     /// Simulated runs do not count them.
     #[serde(default, skip_serializing_if = "Reactions::is_empty")]
     pub reactions: Reactions,
-    /// Why the patterns of a valid run ended early.
+    /// Why the generated steps of a valid run ended early.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub missed_reaction: Option<String>,
     /// How long a valid run took to recover from its faults.

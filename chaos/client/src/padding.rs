@@ -33,6 +33,12 @@ pub fn size_of(number: u64, max_size: u32) -> u32 {
     Rng::stream(number, "value size").within(upper / 4..=upper) as u32
 }
 
+/// About how many consecutive values have so many megabytes together. None if values are not padded.
+pub fn values_for(megabytes: u64, max_size: u32) -> Option<u64> {
+    // A size is on average 5/8 of its range's upper end, and those ends add up to 4/3 of the maximum.
+    (megabytes * 1_000_000 * SIZE_RANGES * 6).checked_div(u64::from(max_size) * 5)
+}
+
 /// None if the size leaves no room for letters.
 fn padded(number: u64, size: u32) -> Option<String> {
     let (mut text, size) = (format!("{PREFIX}{size}v{number}v"), size as usize);

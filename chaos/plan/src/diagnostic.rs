@@ -116,12 +116,12 @@ fn key_for_refusal(status: Option<u16>) -> String {
 macro_rules! diagnostics {
     ($(
         #[doc = $meaning:literal]
-        $severity:ident $name:literal $variant:ident $({ $($field:ident: $type:ty),+ })?
+        $severity:ident $name:literal $variant:ident $({ $($(#[$attribute:meta])* $field:ident: $type:ty),+ })?
         => ($($message:tt)+), fix: $fix:literal;
     )+) => {
         #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
         pub enum Diagnostic {
-            $(#[doc = $meaning] #[serde(rename = $name)] $variant $({ $($field: $type),+ })?,)+
+            $(#[doc = $meaning] #[serde(rename = $name)] $variant $({ $($(#[$attribute])* $field: $type),+ })?,)+
         }
 
         pub const CODES: &[Code] = &[$(
@@ -567,8 +567,8 @@ diagnostics! {
     fix: "Other seeds and longer campaigns try other timings, and may find more";
 
     /// The largest amounts in a run with a verdict. A bug beyond them would have gone unnoticed.
-    Note "amounts-tried" AmountsTried { writes: u64, outage: Nanos, idle: Nanos }
-    => ("runs had up to {}", amounts(*writes, *outage, *idle)),
+    Note "amounts-tried" AmountsTried { writes: u64, #[serde(default)] megabytes: u64, outage: Nanos, idle: Nanos }
+    => ("runs had up to {}", amounts(*writes, *megabytes, *outage, *idle)),
     fix: "Amounts grow with the campaign, and a large `-n` or `--budget` goes beyond those of `-n auto`";
 
     /// Keys of the workload, the mode or the program keep the search from trying some situations.
@@ -703,11 +703,12 @@ fn mode(world: WorldKind) -> &'static str {
 }
 
 /// Those that are not zero.
-fn amounts(writes: u64, outage: Nanos, idle: Nanos) -> String {
+fn amounts(writes: u64, megabytes: u64, outage: Nanos, idle: Nanos) -> String {
     let time =
         |time: Nanos, what| (time > Nanos::ZERO).then(|| format!("{} of {what}", span(time)));
     let writes = (writes > 0).then(|| count(writes, "write"));
-    let all = [writes, time(outage, "outage"), time(idle, "idle time")];
+    let bytes = (megabytes > 0).then(|| format!("{megabytes} MB"));
+    let all = [writes, bytes, time(outage, "outage"), time(idle, "idle time")];
     Vec::from_iter(all.into_iter().flatten()).join(", ")
 }
 

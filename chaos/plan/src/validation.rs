@@ -4,7 +4,7 @@
 use crate::faults::NodeSpec;
 use crate::notation::units::ValueSize;
 use crate::plan::script::{Act, MOST_STEPS, MOST_SUBMITTED, NodeRef};
-use crate::plan::{MOST_NODES, NO_MODEL, Plan, Timeouts};
+use crate::plan::{MOST_NODES, Moment, NO_MODEL, Plan, Timeouts};
 use crate::targets::{Subject, Targets};
 use chaos_checker::Kind;
 use chaos_client::padding;
@@ -136,7 +136,7 @@ impl Plan {
 
     fn check_faults(&self) -> Result<(), String> {
         for (index, planned) in self.faults.iter().enumerate() {
-            if planned.at + planned.lasts > self.duration {
+            if planned.at + planned.lasts > self.duration && planned.when != Moment::Startup {
                 return Err(format!("faults[{index}]: lasts longer than the plan's duration"));
             }
             if !planned.fault.is_possible(self.nodes) {

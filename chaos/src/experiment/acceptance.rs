@@ -1,10 +1,12 @@
 //! Decides whether the failures of a run are findings that its workload accepts.
 //!
 //! A failure is accepted if it occurs with only the faults of such a finding, and does not occur in a control without
-//! them. Whatever else those trials show is [new](super::examine).
+//! them. Whatever else those trials show is [new](super::examine). A campaign repeats them only now and then for failures
+//! with the same suspects, or with fewer.
 
 use super::lab::{Lab, Purpose};
 use super::needs::with_fewer_faults;
+use super::spent::Probe;
 use super::vary::on_behalf_of;
 use crate::diagnostic::Diagnostic;
 use crate::finding::needs::{Needs, without};
@@ -17,6 +19,7 @@ const SCHEDULES: usize = 8;
 /// Marks the failures that are accepted. Returns the doubts that remain about them.
 pub(super) async fn accept(lab: &Lab, case: &mut Case) -> Vec<Diagnostic> {
     let (accepted, mut diagnostics) = (&lab.context.accepted, Vec::new());
+    accept_known(lab, case);
     // Several failures often share one.
     let mut controls: Vec<(Plan, Option<Case>)> = Vec::new();
     for index in 0..case.failures.len() {
@@ -25,7 +28,8 @@ pub(super) async fn accept(lab: &Lab, case: &mut Case) -> Vec<Diagnostic> {
         if failure.is_accepted || failure.follows.is_some() || candidates.is_empty() {
             continue;
         }
-        let is_exact_match = accepted.contains(&failure.id);
+        let (is_exact_match, suspected) = (accepted.contains(&failure.id), failure.id.clone());
+        let (began, doubts) = (lab.spent().cost, diagnostics.len());
         if candidates.iter().all(|id| !id.needs.is_empty()) {
             let plan = restricted(case, &failure, &without(&case.injected(&failure), &candidates));
             let known = controls.iter().position(|(known, _)| *known == plan);
@@ -53,9 +57,25 @@ pub(super) async fn accept(lab: &Lab, case: &mut Case) -> Vec<Diagnostic> {
             if own.is_unspecific {
                 diagnostics.push(Diagnostic::AcceptedCrashUnspecific { id: own.id.to_string() });
             }
+            if diagnostics.len() == doubts {
+                lab.end_probe(Probe::Acceptance { suspected, finding: own.id.clone() }, began);
+            }
         }
     }
     diagnostics
+}
+
+/// Marks the failures whose suspects the trials of an earlier run have already cleared.
+pub(super) fn accept_known(lab: &Lab, case: &mut Case) {
+    for probe in lab.skipped() {
+        let Probe::Acceptance { suspected, finding } = probe else { continue };
+        for failure in case.failures.iter_mut().filter(|failure| failure.follows.is_none()) {
+            if !failure.is_accepted && finding.covers(&failure.id) && failure.id.covers(&suspected)
+            {
+                (failure.id, failure.is_accepted) = (finding.clone(), true);
+            }
+        }
+    }
 }
 
 fn restricted(case: &Case, failure: &Failure, kept: &Needs) -> Plan {

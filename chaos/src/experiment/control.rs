@@ -2,7 +2,7 @@
 //!
 //! [`check::control`](crate::check::control) makes the plan, and reads the cause from its history. The verdict stays.
 
-use super::excuses::first_loss;
+use super::excuses::{first_loss, load_of};
 use super::lab::{Lab, Purpose};
 use crate::check::control::{self, Cause, Diagnosis};
 use crate::check::{Property, Violation, foremost};
@@ -21,10 +21,7 @@ pub fn may_be_misdescribed(plan: &Plan, violation: &Violation) -> bool {
 pub async fn description(lab: Lab, run: Case) -> Option<Diagnosis> {
     lab.learn(&run);
     let violation = foremost(&run.outcomes)?;
-    let mut plan = control::plan(&run.plan.as_executed(&run.execution), violation.property);
-    // The duration of a script is only a limit, and the wait for a recovery has no load.
-    let phases = run.execution.phases;
-    plan.duration = plan.duration.min(phases.healed.unwrap_or(phases.end));
+    let plan = control::plan(&load_of(&run), violation.property);
     let calm = lab.execute(Purpose::Control, plan).await?;
     if violation.property != Property::RECOVERY {
         return control::diagnose(&calm.plan, &calm.execution, foremost(&calm.outcomes)?);

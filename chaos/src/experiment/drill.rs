@@ -165,7 +165,7 @@ async fn replace_leader(lab: &Lab, drill: Drill, is_minority: bool) -> Next {
         settle: Nanos::ZERO,
         ..drill.plan
     };
-    plan.baseline.silence = None;
+    plan.baseline.silence.take_if(|silence| *silence != Silence::Vanish);
     execute(lab, plan).await
 }
 
@@ -193,7 +193,7 @@ async fn execute(lab: &Lab, drill: Plan) -> Next {
     }))
 }
 
-/// The run with a drill that demands no more than its control. None unless a pattern on equal nodes has waited in vain.
+/// The run with a drill that demands no more than its control. None unless generated steps on equal nodes have waited in vain.
 fn ending_with(Case { plan, execution, .. }: &Case, drill: &Drill) -> Option<Plan> {
     let has_waited =
         plan.has_generated_steps() && matches!(execution.script, Some(ScriptEnd::Failed(_)));
@@ -290,7 +290,7 @@ fn drill(lab: &Lab, run: &Case) -> Option<Drill> {
     if !lab.context.may_drill || !must_serve || run.status() != Status::Valid {
         return None;
     }
-    let (mut overtime, (time, waited)) = (plan.baseline.overtime?, outage(run)?);
+    let (mut overtime, (time, waited)) = (plan.baseline.whole_overtime()?, outage(run)?);
     // A deadline for the recovery says nothing about the time of a failover.
     overtime.has_deadline = false;
     let mut drill = Plan {

@@ -6,7 +6,7 @@
 
 use super::lab::{Context, Lab, Purpose};
 use super::vary::on_behalf_of;
-use super::{acceptance, jobs, terminal};
+use super::{acceptance, jobs, known, terminal};
 use crate::check::control::{self, Refusal};
 use crate::check::{
     NEVER_WRITTEN, Outcome, Property, PropertyExt, Status, Verdict, Violation, is_final,
@@ -20,6 +20,7 @@ use crate::plan::setup::SetupStep;
 use crate::plan::{ClientPlan, Plan, PlannedOperation};
 use chaos_checker::{Event, EventType};
 use chaos_node::{APIS, Nanos, NodeId, Op, Rng, Values};
+use chaos_property::Phases;
 use std::collections::BTreeSet;
 
 pub(super) struct Excuse {
@@ -54,8 +55,17 @@ const EXCUSES: [Excuse; 7] =
 
 /// What every execution goes through before its failures count: the excuses, and then the accepted findings. Afterwards
 /// the [open](Case::open) failures are the program's fault, and new.
-pub(super) async fn settle(lab: &Lab, mut case: Case) -> (Case, Vec<Diagnostic>) {
+pub(super) async fn settle(lab: &Lab, case: Case) -> (Case, Vec<Diagnostic>) {
     let mut diagnostics = Vec::new();
+    let mut case = known::after_short_wait(lab, case, &mut diagnostics).await;
+    acceptance::accept_known(lab, &mut case);
+    if !case.failures.is_empty() && case.open().next().is_none() {
+        return (case, diagnostics);
+    }
+    if let Some(reason) = ban_after_pause(&case, &lab.context) {
+        let suspects = awaited(&case);
+        case = case.doubting(&suspects, &reason, &lab.context.accepted);
+    }
     for excuse in &EXCUSES {
         case = apply(lab, excuse, case, &mut diagnostics).await;
     }
@@ -135,14 +145,17 @@ fn violations(case: &Case) -> impl Iterator<Item = &Violation> {
 }
 
 /// The operations of a run without its faults. It has no overtime, so it checks only what has no time limit.
-pub(super) fn without_faults(Case { plan, execution, .. }: &Case) -> Plan {
-    let mut calm = control::without_faults(&plan.as_executed(execution));
-    // The duration of a script is only a limit.
-    if let (Some(ready), Some(healed)) = (execution.phases.ready, execution.phases.healed) {
-        calm.duration = plan.duration.min(healed - ready);
-    }
+pub(super) fn without_faults(run: &Case) -> Plan {
+    let mut calm = control::without_faults(&load_of(run));
     calm.checks.retain(|property| !property.is_timed());
-    on_behalf_of(plan, "control", calm)
+    on_behalf_of(&run.plan, "control", calm)
+}
+
+/// The plan of a run as it was executed. It ends when the faults did, because the duration of a script is only a limit.
+pub(super) fn load_of(Case { plan, execution, .. }: &Case) -> Plan {
+    let Phases { ready, healed, end, .. } = execution.phases;
+    let duration = healed.unwrap_or(end).saturating_sub(ready.unwrap_or_default());
+    Plan { duration: plan.duration.min(duration), ..plan.as_executed(execution) }
 }
 
 /// The search and the wait for a recovery make runs last for minutes, in which a correct store may let its data expire.
@@ -155,9 +168,11 @@ const EXPIRY: Excuse = Excuse {
         let tests_expiry =
             plan.all_faults().any(|fault| matches!(fault, Fault::Idle(_) | Fault::DateJump(_)));
         let is_stated = plan.lineage.is_none() || plan.has_written_steps();
-        let healed = execution.phases.healed;
-        let is_late = healed.is_some_and(|healed| end_of_wait(run) >= Some(healed + MIN_AGE));
-        if tests_expiry || (is_stated && !is_late) {
+        let is_late = |healed| end_of_wait(run) >= Some(healed + MIN_AGE);
+        if run.status() != Status::Invalid
+            || tests_expiry
+            || (is_stated && !execution.phases.healed.is_some_and(is_late))
+        {
             return Vec::new();
         }
         old_data(run).map(|(property, _)| property).collect()
@@ -235,6 +250,11 @@ const REFUSAL: Excuse = Excuse {
         calm.duration = elapsed.max(calm.duration * 3 / 2);
         calm.checks
             .extend(BTreeSet::from_iter(awaited(run).into_iter().chain([Property::RECOVERY])));
+        // Only a drill may have demanded that operation.
+        if !calm.baseline.operations.contains(&operation) && calm.write.as_ref() == Some(&operation)
+        {
+            calm.baseline.operations.push(operation);
+        }
         // A limit that lifts in time does not explain a refusal that stays.
         if context.world.is_deterministic() {
             calm.baseline.overtime = plan.baseline.overtime;
@@ -243,14 +263,6 @@ const REFUSAL: Excuse = Excuse {
     },
     explains: |run, calm| {
         let Refusal { operation, status, reason, .. } = control::refusal(&run.execution)?;
-        // Clients cannot send requests as fast as a node finds them in its queue after a pause, so no control has that burst.
-        let is_pause = |fault| outage(fault) == Some(Outage::Paused) && was_injected(fault);
-        if status == Some(429) && run.execution.faults.iter().any(is_pause) {
-            return Some(Explanation::new(format!(
-                "`{operation}` is refused after a pause, in which requests queued up and then arrived at once: {reason}. \
-                 If that is a ban, shorten it to a minute, or raise the limit"
-            )));
-        }
         // A control whose final reads are refused never gets as far as the other operations. Under a rate limit its last
         // response may even be a success.
         let is_alike = control::refusal(&calm.execution).is_none_or(|other| {
@@ -273,6 +285,20 @@ const REFUSAL: Excuse = Excuse {
         })
     },
 };
+
+/// The one excuse that no control can test: clients cannot send requests as fast as a node finds them in its queue after a
+/// pause. So HTTP 429 at the end of such a run proves nothing.
+fn ban_after_pause(run: &Case, context: &Context) -> Option<String> {
+    let Refusal { operation, status, reason, .. } = control::refusal(&run.execution)?;
+    let is_pause = |fault| outage(fault) == Some(Outage::Paused) && was_injected(fault);
+    let is_expected = context.expected.is_some_and(|expected| run.violates(expected));
+    (status == Some(429) && run.execution.faults.iter().any(is_pause) && !is_expected).then(|| {
+        format!(
+            "`{operation}` is refused after a pause, in which requests queued up and then arrived at once: {reason}. \
+             If that is a ban, shorten it to a minute, or raise the limit"
+        )
+    })
+}
 
 /// Adds as many writes of a kind as the run had. chaos also writes to see whether a cluster serves again, and that counts
 /// against a quota.

@@ -72,6 +72,7 @@ pub(super) const EXCUSE: Excuse = Excuse {
         });
         let (jobs, mut plan) = (BTreeSet::from_iter(jobs.into_keys()), run.plan.clone());
         plan.baseline.observe = watched.plan.baseline.observe;
+        plan.baseline.restore_wait();
         (!jobs.is_empty()).then(|| Explanation {
             only: Some((explained(run, &jobs, true), jobs)),
             repetition: Some(plan),

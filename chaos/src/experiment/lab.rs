@@ -4,7 +4,7 @@ use super::jobs::Watch;
 use super::spent::{Probe, Spent};
 use super::verification::Milestone;
 use crate::check::{Property, Status};
-use crate::finding::{Case, Id};
+use crate::finding::{Case, Failure, Id};
 use crate::plan::Plan;
 use crate::world::WorldKind;
 use serde::Serialize;
@@ -58,6 +58,8 @@ pub enum Purpose {
     AfterStall,
     /// The baseline sends as few requests as it can, because its usual ones may have used up a quota.
     FewerProbes,
+    /// The run stopped waiting early, and its failure is not a known one.
+    WholeWait,
     /// A node has exited during the first boot, so the cluster boots with another seed.
     AnotherBoot,
     /// The victims of a fault stay absent until the cluster serves without them.
@@ -251,6 +253,15 @@ impl Lab {
         self.state().spent.conclude(probe, began);
     }
 
+    /// The probes that earlier runs have concluded, unless it is time to repeat them.
+    pub(super) fn skipped(&self) -> Vec<Probe> {
+        self.state().skipped.clone()
+    }
+
+    pub(super) fn update_spent(&self, update: impl FnOnce(&mut Spent)) {
+        update(&mut self.state().spent);
+    }
+
     /// Orders up to `count` trials.
     pub(super) fn series(
         &self,
@@ -327,6 +338,13 @@ impl Lab {
             seen.insert((failure.id.symptom().to_owned(), failure.id.is_covered_by(accepted)));
         }
         seen.len() > before
+    }
+
+    /// Makes these symptoms new again, because the execution that showed them has no verdict.
+    pub(super) fn forget(&self, failures: &[&Failure]) {
+        self.state()
+            .seen
+            .retain(|(seen, _)| failures.iter().all(|failure| failure.id.symptom() != seen));
     }
 
     fn log(&self, purpose: Purpose, case: &Case) {

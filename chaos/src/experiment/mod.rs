@@ -11,6 +11,7 @@
 //! | Is it unknown only because of a stall, a quota or its boot? | `repetition` |
 //! | Which faults does a failure need? | [`needs`] |
 //! | Is it a finding that the workload accepts? | `acceptance` |
+//! | Does it only repeat a known finding? | `known` |
 //! | How often does it occur, and is it fixed? | [`measurement`], [`verification`] |
 //! | What is the verdict of a run, given all that? | [`examine`] |
 //!
@@ -31,6 +32,7 @@ mod drill;
 mod excuses;
 pub mod growth;
 mod jobs;
+mod known;
 mod lab;
 pub mod measurement;
 pub mod needs;

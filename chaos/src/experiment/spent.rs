@@ -3,6 +3,7 @@
 use super::lab::Purpose;
 use crate::facts::Recorded;
 use crate::faults::NodeSpec;
+use crate::finding::Id;
 use crate::plan::Silence;
 use serde::{Deserialize, Serialize};
 
@@ -13,6 +14,13 @@ use serde::{Deserialize, Serialize};
 pub enum Probe {
     Throughput,
     Terminal,
+    /// A run has waited for its whole time, and had this failure.
+    Wait(Id),
+    /// Trials have shown that a failure with these suspects is this accepted finding.
+    Acceptance {
+        suspected: Id,
+        finding: Id,
+    },
     Drill {
         victims: Vec<NodeSpec>,
         silence: Option<Silence>,
@@ -30,6 +38,9 @@ pub struct Spent {
     pub probe_cost: u64,
     /// Those that have concluded.
     pub probes: Vec<Probe>,
+    /// Whether the run is unknown only because it stopped waiting at a known finding.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_repetition: bool,
 }
 
 impl Spent {

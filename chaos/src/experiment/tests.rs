@@ -177,6 +177,73 @@ fn an_acceptance_must_explain_the_whole_run() {
     assert_eq!(summary(&examined(plan("kill"), volatile, &stronger)), LOSS);
 }
 
+/// Examines a run of a campaign whose earlier runs have concluded these probes.
+fn examined_after(
+    probes: &[super::Probe],
+    plan: Plan,
+    program: Program,
+    context: &Arc<Context>,
+) -> Conclusion<(Examined, Spent)> {
+    let (run, probes) = (case(plan, program, context), probes.to_vec());
+    let function = async move |lab: Lab| {
+        lab.begin(&run, probes);
+        (examine(lab.clone(), run, None).await, lab.spent())
+    };
+    drive(Experiment::new(context, function), program, usize::MAX)
+}
+
+#[test]
+fn an_acceptance_is_tried_again_only_for_further_suspects() {
+    let context = accepting(&[LOSS]);
+    let probes = examined_after(&[], plan("kill pause"), volatile, &context).value.1.probes;
+    for (faults, trials) in [("kill pause", 0), ("kill", 0), ("kill power-cut", 2)] {
+        let conclusion = examined_after(&probes, plan(faults), volatile, &context);
+        assert_eq!(
+            (conclusion.value.0.case.open().count(), conclusion.trials.len()),
+            (0, trials),
+            "{faults}"
+        );
+    }
+    let other = examined_after(&probes, plan("pause"), |plan| loses_if(true, plan), &context);
+    assert_eq!(other.value.0.case.open().count(), 1);
+}
+
+#[test]
+fn a_short_wait_never_shows_a_new_violation() {
+    fn stuck_if(condition: bool, plan: &Plan) -> Recorded {
+        store(plan, Ok(Value::Nil), if condition { Err(EventType::Info) } else { Ok(1.into()) })
+    }
+    let stuck: Program = |plan| stuck_if(!plan.faults.is_empty(), plan);
+    let slow: Program = |plan| stuck_if(plan.baseline.whole_wait.is_some(), plan);
+    let waiting = |faults: &str, most: Nanos| {
+        let mut plan = plan(faults);
+        plan.baseline.overtime = Some(Overtime { limit: Overtime::LIMIT, has_deadline: false });
+        plan.baseline.shorten_wait(most);
+        plan
+    };
+    for accepted in [&[][..], &["recovery/did-not-serve@restart"]] {
+        let context = accepting(accepted);
+        let probes =
+            examined_after(&[], waiting("kill", Nanos::MAX), stuck, &context).value.1.probes;
+        let repeated = if accepted.is_empty() { Status::Unknown } else { Status::Invalid };
+        for (faults, program, status, open, is_whole) in [
+            ("kill", stuck, repeated, 0, false),
+            ("pause", slow, Status::Valid, 0, true),
+            ("pause", stuck, Status::Invalid, 1, true),
+        ] {
+            let plan = waiting(faults, Nanos::from_secs(5));
+            assert_eq!(
+                Plan { failover: None, ..plan.clone() }.failover_limit(),
+                Some(Overtime::LIMIT)
+            );
+            let case = examined_after(&probes, plan, program, &context).value.0.case;
+            let result =
+                (case.status(), case.open().count(), case.plan.baseline.whole_wait.is_none());
+            assert_eq!(result, (status, open, is_whole), "{faults} {accepted:?}");
+        }
+    }
+}
+
 #[test]
 fn a_former_id_accepts_its_crash_and_the_id_of_another_crash_does_not() {
     for (accepted, is_accepted, narrower) in [

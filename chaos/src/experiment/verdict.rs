@@ -33,7 +33,8 @@ pub async fn examine(lab: Lab, run: Case, claim: Option<Claim>) -> Examined {
     let (run, repeated) = repetition::after_stall(&lab, run).await;
     let run = repetition::after_boot(&lab, run).await;
     let (mut case, mut diagnostics) = settle(&lab, run).await;
-    if let Some(plan) = repetition::with_fewer_probes(&case)
+    if !lab.spent().is_repetition
+        && let Some(plan) = repetition::with_fewer_probes(&case)
         && let Some(repetition) = lab.repeat(Purpose::FewerProbes, &case, plan).await
     {
         (case, diagnostics) = settle(&lab, repetition).await;
@@ -60,7 +61,11 @@ pub async fn examine(lab: Lab, run: Case, claim: Option<Claim>) -> Examined {
     for (purpose, trial) in lab.kept() {
         let trial = match purpose {
             // These were settled with the run itself.
-            Purpose::Run | Purpose::AfterJobs | Purpose::FewerProbes | Purpose::Expiry => continue,
+            Purpose::Run
+            | Purpose::AfterJobs
+            | Purpose::WholeWait
+            | Purpose::FewerProbes
+            | Purpose::Expiry => continue,
             Purpose::Control => {
                 let awaited = awaited(&trial);
                 trial.doubting(&awaited, "a control has no faults", accepted)
@@ -82,6 +87,7 @@ pub async fn examine(lab: Lab, run: Case, claim: Option<Claim>) -> Examined {
             case = trial;
         }
     }
+    super::known::record(&lab, &case);
     Examined { case, diagnostics, verification }
 }
 

@@ -1,6 +1,6 @@
 //! What the search learns from a run: what it has reached, tried and cost.
 
-use super::patterns::actions::CLOSING_CRASH;
+use super::scripts::actions::CLOSING_CRASH;
 use super::state::State;
 use super::{LIST, SWEEP};
 use crate::check::{Status, foremost};
@@ -8,7 +8,7 @@ use crate::client::padding;
 use crate::experiment::{Spent, backlog_pace};
 use crate::facts::Recorded;
 use crate::facts::machine_log::{Feature, MachineLog, Sighting};
-use crate::facts::notes::PATTERN;
+use crate::facts::notes::EPISODE;
 use crate::facts::notes::{AssertionKind, Note};
 use crate::faults::{before_drill, outage, partition};
 use crate::finding::{Case, Id};
@@ -43,7 +43,7 @@ pub fn feedback(plan: &Plan, execution: &Recorded) -> Vec<Sighting> {
         (is_rare && hit.holds).then_some(sighting)
     });
     let crash = execution.trace.iter().find(|traced| {
-        matches!(&traced.observation, Observation::Note { topic, text } if topic == PATTERN && text == CLOSING_CRASH)
+        matches!(&traced.observation, Observation::Note { topic, text } if topic == EPISODE && text == CLOSING_CRASH)
     });
     let until = crash.map_or(plan.duration, |traced| traced.time.saturating_sub(ready));
     let mut all: BTreeMap<_, Vec<Sighting>> = BTreeMap::new();
@@ -97,6 +97,8 @@ pub struct Progress {
     pub(super) writes: u64,
     /// The longest time for which a node was dead, paused or cut off.
     pub(super) outage: Nanos,
+    /// From the end of the faults to the end of a valid run.
+    pub(super) recovery: Nanos,
 }
 
 impl Progress {
@@ -124,10 +126,18 @@ impl Progress {
             is_outage.then_some(fault.ended?.saturating_sub(fault.applied?))
         });
         self.outage = outages.max().unwrap_or_default();
+        self.recovery = execution
+            .phases
+            .healed
+            .map_or(Nanos::ZERO, |healed| execution.phases.end.saturating_sub(healed));
     }
 
     /// Takes the verdict that the trials have given the run.
     pub fn conclude(&mut self, verdict: Status, spent: Spent) {
+        let verdict = if spent.is_repetition { Status::Invalid } else { verdict };
+        if verdict != Status::Valid {
+            self.recovery = Nanos::ZERO;
+        }
         (self.is_violated, self.spent) = (verdict == Status::Invalid, spent);
         if !self.is_violated {
             self.failed_in = None;
@@ -148,12 +158,12 @@ fn episodes(plan: &Plan, execution: &Recorded, seen: Option<Nanos>) -> Vec<bool>
         let last = before_drill(execution).last().filter(|_| plan.lineage.is_some());
         return vec![last.is_none_or(|record| record.applied.is_some())];
     }
-    let begun = patterns_begun(execution, seen);
+    let begun = episodes_begun(execution, seen);
     // Each step of an episode injects one fault, so steps and records are in the same order.
     let mut records = before_drill(execution).iter();
     let mut episodes = Vec::new();
     for steps in
-        plan.script.chunk_by(|_, next| !matches!(next.act, Act::Pattern { .. })).take(begun)
+        plan.script.chunk_by(|_, next| !matches!(next.act, Act::Episode { .. })).take(begun)
     {
         let count = steps.iter().filter(|step| matches!(step.act, Act::Inject { .. })).count();
         let own: Vec<_> = records.by_ref().take(count).collect();
@@ -167,9 +177,9 @@ fn episodes(plan: &Plan, execution: &Recorded, seen: Option<Nanos>) -> Vec<bool>
     episodes
 }
 
-/// The number of patterns that began before a violation at this time.
-pub(crate) fn patterns_begun(execution: &Recorded, seen: Option<Nanos>) -> usize {
-    let marks = execution.trace.iter().filter(|traced| traced.observation.event() == PATTERN);
+/// The number of episodes that began before a violation at this time.
+pub(crate) fn episodes_begun(execution: &Recorded, seen: Option<Nanos>) -> usize {
+    let marks = execution.trace.iter().filter(|traced| traced.observation.event() == EPISODE);
     marks.filter(|mark| seen.is_none_or(|seen| mark.time <= seen)).count()
 }
 

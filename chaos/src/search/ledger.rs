@@ -35,6 +35,7 @@ pub(super) struct Ledger {
     pub excluded: Vec<String>,
     /// The largest amounts in runs with a verdict.
     pub writes: u64,
+    pub megabytes: u64,
     pub outage: Nanos,
     pub idle: Nanos,
 }
@@ -101,9 +102,9 @@ impl Ledger {
             0 => summary.push(Diagnostic::SituationsTried { tried, total, examples }),
             runs => summary.push(Diagnostic::SituationsLeft { tried, total, runs, examples }),
         }
-        let Ledger { writes, outage, idle, .. } = *self;
+        let Ledger { writes, megabytes, outage, idle, .. } = *self;
         if writes > 0 || outage > Nanos::ZERO {
-            summary.push(Diagnostic::AmountsTried { writes, outage, idle });
+            summary.push(Diagnostic::AmountsTried { writes, megabytes, outage, idle });
         }
         if !self.excluded.is_empty() {
             summary.push(Diagnostic::SearchLimited { limits: self.excluded.clone() });

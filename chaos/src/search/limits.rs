@@ -87,7 +87,7 @@ pub(super) fn of_data(workload: &Workload, world: WorldKind, data: Data) -> Opti
             promises_latency(workload),
             is_inexact(world),
         ]),
-        Data::Writes(_) => first(&[
+        Data::Writes(_) | Data::Megabytes(_) => first(&[
             (!workload.has_default_rate, "`rate`"),
             (!workload.has_default_keys, "`keys`"),
             (

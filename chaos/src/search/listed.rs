@@ -3,12 +3,13 @@
 use super::allowed::{self, Allowed, exposes};
 use super::situation::Victim;
 use super::state::State;
-use super::{actions, limits, patterns};
+use super::{actions, limits, scripts};
 use crate::faults::disk::{Disk, DiskTrouble};
 use crate::faults::http::Outcome;
 use crate::faults::partition::Shape;
 use crate::faults::reset::{self, Reset};
 use crate::faults::slow_link::{self, SlowLink};
+use crate::faults::vanish::{self, Vanish};
 use crate::faults::{Fault, NodeSpec, Source};
 use crate::network::Ppm;
 use crate::workload::{Workload, longest_timeout};
@@ -19,6 +20,8 @@ use std::collections::BTreeMap;
 
 /// An outage of this length outlasts the retries of most clients.
 const RETRIES: Nanos = Nanos::from_secs(12);
+/// An outage of this length outlasts the common leases and sessions of 15 and 30 s.
+pub(super) const LEASES: Nanos = Nanos::from_secs(40);
 const EVERY_SEGMENT: Ppm = Ppm(1_000_000);
 
 #[derive(Clone)]
@@ -72,13 +75,22 @@ impl ListedFault {
         (is_implied && exposes(workload, self.role, slow_link::KIND.name)).then_some(slow)
     }
 
+    /// Whether it is among the faults that break most systems.
+    pub fn is_early(&self) -> bool {
+        self.rank().0 <= 4
+    }
+
     /// The faults that break most systems come first, and dependencies before the roles that use them.
-    fn rank(&self) -> impl Ord + use<> {
+    fn rank(&self) -> (u8, Reverse<Option<NodeId>>) {
         let kind = match self.form() {
             _ if matches!(self.victim, Victim::Node(_)) => 5,
             Fault::Kill(_) => u8::from(!self.is_long),
             Fault::Http(_) | Fault::Split(_) | Fault::Recreate(_) if !self.is_long => 2,
-            Fault::Pause(_) | Fault::Partition(_) | Fault::Reset(_) if self.is_long => 3,
+            Fault::Pause(_) | Fault::Partition(_) | Fault::Reset(_) | Fault::Vanish(_)
+                if self.is_long =>
+            {
+                3
+            }
             Fault::PowerCut(_) | Fault::Disk(_) | Fault::Reset(_) if !self.is_long => 4,
             _ => 6,
         };
@@ -126,7 +138,7 @@ pub(super) fn of_role(Workload { target, .. }: &Workload, node: NodeId) -> Strin
 /// What a leader and a follower are called. A script takes the node that acknowledged the last write for the leader, unless
 /// one reports that it leads.
 pub(super) fn victim_names(workload: &Workload) -> [&'static str; 2] {
-    if patterns::reports_leaders(workload) {
+    if scripts::reports_leaders(workload) {
         ["the leader", "a follower"]
     } else {
         ["the last writer", "another node"]
@@ -175,6 +187,7 @@ fn implied(workload: &Workload, role: NodeId) -> Vec<Fault> {
     let victims = NodeSpec::Node(role);
     let reset = |share| Fault::from(Reset { victims, share, at: None, between: None });
     let mut faults = vec![Disk { victims, trouble: DiskTrouble::Full }.into()];
+    faults.extend(may_vanish(workload, role).then(|| Vanish { victims }.into()));
     if workload.faults.iter().any(|source| source.kind == reset::KIND.name) {
         faults.extend((workload.nodes > 1).then(|| reset(EVERY_SEGMENT)));
     } else if role > NodeId(1) {
@@ -187,6 +200,17 @@ fn implied(workload: &Workload, role: NodeId) -> Vec<Fault> {
             && (limits::of_episodes(workload).is_none() || !matches!(fault, Fault::Disk(_)))
     });
     faults
+}
+
+/// Whether a node may lose its names in some of its kills, although the workload does not list that fault.
+pub(super) fn may_vanish(workload: &Workload, node: NodeId) -> bool {
+    let kills = |allowed: &Allowed| {
+        matches!(allowed.on(NodeSpec::Node(node))[..], [Fault::Kill(_), ..])
+            && allowed.source.has_default_length
+    };
+    workload.implied_faults.contains(&vanish::KIND.name)
+        && exposes(workload, node, vanish::KIND.name)
+        && allowed::all(workload).iter().any(kills)
 }
 
 /// Whether a form does what no fault of one node does.
@@ -208,7 +232,7 @@ struct List<'a> {
 impl List<'_> {
     fn has_leader(&self, replicas: &[NodeId]) -> bool {
         replicas.len() > 1
-            && (!self.workload.target.has_roles() || patterns::reports_leaders(self.workload))
+            && (!self.workload.target.has_roles() || scripts::reports_leaders(self.workload))
             && limits::of_episodes(self.workload).is_none()
     }
 
@@ -249,9 +273,17 @@ impl List<'_> {
                 label,
             };
             if self.causes_timeouts(&brief) {
-                let lasts = long_outage(self.workload, source.lasts);
+                let mut lasts = long_outage(self.workload, source.lasts);
+                if matches!((brief.form(), victim), (Fault::Pause(_), Victim::Leader))
+                    && limits::of_minutes(self.workload, self.world).is_none()
+                {
+                    lasts = lasts.max(LEASES);
+                }
                 self.all.push(ListedFault { lasts, is_long: true, ..brief.clone() });
-                if matches!(victim, Victim::Node(_) | Victim::Role) || brief.resets_all() {
+                if matches!(victim, Victim::Node(_) | Victim::Role)
+                    || brief.resets_all()
+                    || matches!(brief.form(), Fault::Vanish(_))
+                {
                     continue;
                 }
             }
@@ -279,7 +311,7 @@ impl List<'_> {
         let has_peer = self.workload.nodes > 1 || self.workload.target.has_client_program();
         match fault.form() {
             Fault::Pause(_) | Fault::Partition(_) | Fault::SlowLink(_) | Fault::Http(_) => true,
-            Fault::Reset(_) => has_peer,
+            Fault::Reset(_) | Fault::Vanish(_) => has_peer,
             form @ (Fault::Kill(_) | Fault::PowerCut(_)) => {
                 has_peer && !has_other_victims(form, self.workload)
             }

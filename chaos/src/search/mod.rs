@@ -14,18 +14,18 @@ mod ledger;
 mod limits;
 mod listed;
 mod new_points;
-mod patterns;
 mod schedule;
+mod scripts;
 mod situation;
 mod state;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use feedback::patterns_begun;
+pub(crate) use feedback::episodes_begun;
 pub use feedback::{Progress, RunResult, feedback};
 pub use generators::situations::{NAME as LIST, SWEEP, sweep_length};
 pub use new_points::PointsBefore;
-pub(crate) use patterns::simulated as simulated_patterns;
+pub(crate) use scripts::simulated as simulated_scripts;
 
 use crate::diagnostic::Diagnostic;
 use crate::experiment::Probe;
@@ -33,6 +33,7 @@ use crate::faults::slow_link;
 use crate::plan::{Disks, Lineage, Plan};
 use crate::workload::Workload;
 use crate::world::WorldKind;
+use chaos_node::Nanos;
 use generators::{Finished, Proposal, random};
 use ledger::{EntryId, Status};
 use schedule::{Charge, Schedule};
@@ -49,6 +50,9 @@ const SIMULATED: Range<u64> = 100..1100;
 
 /// A probe is repeated only while all probes have cost less than this fraction of the runs.
 const PROBE_DIVISOR: u64 = 10;
+
+/// The least wait for a recovery once another run has waited in vain.
+const SHORT_WAIT: Nanos = Nanos::from_secs(10);
 
 /// The place of a run.
 #[derive(Clone, Copy, Debug)]
@@ -83,7 +87,7 @@ pub fn added_kinds(workload: &Workload, world: WorldKind) -> BTreeSet<&'static s
         }
         kinds.extend(fault.latency(workload).map(|latency| latency.kind()));
     }
-    if patterns::has_slow_links(workload, world) {
+    if scripts::has_slow_links(workload, world) {
         kinds.insert(slow_link::KIND.name);
     }
     kinds
@@ -102,6 +106,8 @@ pub struct Search {
     results: BTreeMap<u64, Option<RunResult>>,
     probed: Vec<Probe>,
     probe_cost: u64,
+    /// The longest time from the end of the faults to the end of a valid run.
+    slowest_recovery: Nanos,
 }
 
 struct Running {
@@ -128,6 +134,7 @@ impl Search {
             results: BTreeMap::new(),
             probed: Vec::new(),
             probe_cost: 0,
+            slowest_recovery: Nanos::ZERO,
         }
     }
 
@@ -198,14 +205,17 @@ impl Search {
         for id in &tries {
             self.state.ledger.set(*id, Status::Running);
         }
+        let may_repeat = self.probe_cost * PROBE_DIVISOR <= self.schedule.total();
         if self.observes || (is_open && self.schedule.0.len() > 1) {
-            let may_repeat = self.probe_cost * PROBE_DIVISOR <= self.schedule.total();
             let skipped_probes = if may_repeat { Vec::new() } else { self.probed.clone() };
             self.running.insert(index, Running { charge, tries, data, skipped_probes });
         }
         let lineage = Some(Lineage { id: seed, strategy: strategy.to_owned(), parent });
         let mut plan = Plan { lineage, ..plan? };
         plan.skip_long_window();
+        if !may_repeat && self.probed.iter().any(|probe| matches!(probe, Probe::Wait(_))) {
+            plan.baseline.shorten_wait(SHORT_WAIT.max(self.slowest_recovery * 2));
+        }
         (index > 0).then_some(plan)
     }
 
@@ -244,8 +254,10 @@ impl Search {
         }
         ledger.writes = ledger.writes.max(progress.writes);
         ledger.outage = ledger.outage.max(progress.outage);
-        if let (Data::Aged(idle), [true, ..]) = (data, &progress.episodes[..]) {
-            ledger.idle = ledger.idle.max(idle);
+        match (data, &progress.episodes[..]) {
+            (Data::Aged(idle), [true, ..]) => ledger.idle = ledger.idle.max(idle),
+            (Data::Megabytes(count), [true, ..]) => ledger.megabytes = ledger.megabytes.max(count),
+            _ => {}
         }
         if !self.observes {
             return;
@@ -260,6 +272,7 @@ impl Search {
     /// Takes what a run and its trials have measured.
     fn learn(&mut self, progress: &Progress) {
         self.probe_cost += progress.spent.probe_cost;
+        self.slowest_recovery = self.slowest_recovery.max(progress.recovery);
         for probe in &progress.spent.probes {
             if !self.probed.contains(probe) {
                 self.probed.push(probe.clone());

@@ -11,7 +11,7 @@ use super::state::{Key, State};
 use super::{MIN_RUNS, Progress, RunResult, Scope, Search, Slot, feedback};
 use crate::experiment::verification::{KnownPoints, PointSearch};
 use crate::experiment::{Spent, vary};
-use crate::facts::machine_log::Sighting;
+use crate::facts::machine_log::{Feature, Sighting};
 use crate::finding::Case;
 use crate::plan::{Boot, Machine, Plan};
 use crate::workload::Workload;
@@ -47,7 +47,10 @@ impl KnownPoints for PointsBefore {
             State::new(&workload, WorldKind::Exact, Scope { is_auto: true, ..Scope::WHOLE });
         // No action gets a run of its own here, so the points of runs with actions count like any others.
         state.actions.clear();
-        let schedule = Schedule(vec![points::open(&state, 1)?]);
+        if !points::applies(&state) {
+            return None;
+        }
+        let schedule = Schedule(vec![points::open(&state)?]);
         Some(Box::new(NewPoints {
             search: Search::with(state, schedule),
             known: self.reached.iter().map(key).collect(),
@@ -62,7 +65,8 @@ impl PointSearch for NewPoints {
         let workload = &self.search.state.workload;
         let mut reached = feedback(&case.plan, &case.execution);
         reached.retain(|seen| {
-            (1..=workload.nodes).contains(&seen.node.0)
+            matches!(seen.feature, Feature::Point(_))
+                && (1..=workload.nodes).contains(&seen.node.0)
                 && !self.known.contains(&(role_of(workload, seen.node), seen.feature.clone()))
         });
         let mut progress = Progress::default();

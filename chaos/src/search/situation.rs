@@ -1,13 +1,13 @@
 //! A situation is a fault and its victim, at a moment, under a load, with some data. An episode tries one in a run.
 
 use super::ledger::RUN;
-use super::listed::ListedFault;
-use super::patterns;
+use super::listed::{ListedFault, of_role};
+use super::scripts;
 use super::state::State;
 use crate::faults::disk::DiskTrouble;
 use crate::faults::partition::{Partition, Shape};
 use crate::faults::reset::{Reset, ResetStage};
-use crate::faults::{Fault, NodeSpec};
+use crate::faults::{Fault, NodeSpec, ladder};
 use crate::network::Ppm;
 use crate::plan::{self, IoPoint, Plan, PlannedFault};
 use crate::workload::{MOST_OPERATIONS, draw};
@@ -36,6 +36,11 @@ pub(super) enum Moment {
     Response,
     /// All nodes restart, and the victim stays away.
     LateStart,
+    /// All nodes restart, and all but one of the role stay away.
+    LoneStart,
+    /// All nodes of a dependency, or all but one of the first role, are paused from their first start on. A kill comes while
+    /// the cluster forms.
+    FirstBoot,
 }
 
 /// In the order in which they are tried.
@@ -58,6 +63,8 @@ pub(super) enum Data {
     /// No request has come for this time.
     Aged(Nanos),
     Writes(u64),
+    /// Long values of this total size.
+    Megabytes(u64),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -121,7 +128,7 @@ impl Situation {
     }
 
     fn has_timetable(self, state: &State) -> bool {
-        !state.faults[self.fault].has_episodes || self.moment == Moment::LateStart
+        !state.faults[self.fault].has_episodes || self.moment >= Moment::LateStart
     }
 
     /// The part of a [`RUN`] that it takes. In real time, waiting is what takes time.
@@ -143,6 +150,8 @@ impl Situation {
             Moment::Handshake => " just after a handshake",
             Moment::Response => " within a response",
             Moment::LateStart => " while all nodes restart",
+            Moment::LoneStart => " while one node restarts alone",
+            Moment::FirstBoot => " in the first boot",
         };
         let load = match self.load {
             Load::Usual => "",
@@ -156,8 +165,15 @@ impl Situation {
             Data::Long => " with long values".to_owned(),
             Data::Aged(time) => format!(" after {time} without requests"),
             Data::Writes(count) => format!(" with {count} writes"),
+            Data::Megabytes(count) => format!(" with {count} MB"),
         };
-        format!("{}{}{moment}{load}{data}", if fault.is_long { "long " } else { "" }, fault.name)
+        let name = match self.moment {
+            Moment::LoneStart | Moment::FirstBoot if fault.victim != Victim::Own => {
+                format!("{}{}", fault.label, of_role(&state.workload, fault.role))
+            }
+            _ => fault.name.clone(),
+        };
+        format!("{}{name}{moment}{load}{data}", if fault.is_long { "long " } else { "" })
     }
 
     pub fn episode(self, state: &State, seed: u64) -> Episode {
@@ -212,7 +228,7 @@ pub(super) fn plan(state: &State, episodes: &[Episode], seed: u64) -> Option<Pla
         [episode] if episode.watch.is_none() && episode.situation.has_timetable(state) => {
             Some(timetable(state, episode, seed))
         }
-        _ => patterns::episodes::plan(state, episodes, seed),
+        _ => scripts::episodes::plan(state, episodes, seed),
     }
 }
 
@@ -220,12 +236,12 @@ pub(super) fn plan(state: &State, episodes: &[Episode], seed: u64) -> Option<Pla
 fn timetable(state: &State, episode: &Episode, seed: u64) -> Plan {
     let (mut workload, mut rng) = (draw::choose(&state.workload, seed), Rng::stream(seed, "sweep"));
     let listed = &state.faults[episode.situation.fault];
-    let mut faults = Vec::new();
+    let (moment, mut faults) = (episode.situation.moment, Vec::new());
     for fault in episode.companion.iter().chain([&episode.fault]) {
-        let aimed = aim(fault.clone(), listed, !workload.target.has_roles(), seed);
+        let aimed = aim(fault.clone(), listed, moment, !workload.target.has_roles(), seed);
         faults.extend(aimed.into_iter().map(|fault| (fault, episode.lasts)));
     }
-    if episode.situation.moment == Moment::LateStart
+    if matches!(moment, Moment::LateStart | Moment::LoneStart)
         && let Some(restart) = state.faults.iter().find(|fault| fault.kills_all())
     {
         faults.push((restart.form().clone(), restart.lasts));
@@ -233,23 +249,42 @@ fn timetable(state: &State, episode: &Episode, seed: u64) -> Plan {
     // Whatever their rate, clients slow down in an outage of minutes.
     workload.has_default_rate |= episode.lasts > listed.lasts * 2 + Nanos::from_secs(1);
     let quarter = workload.duration.saturating_sub(workload.calm) / 4;
-    let at = rng.time(quarter / 2..=quarter);
-    if workload.has_default_duration {
+    let (at, when) = match moment {
+        // A cluster forms within milliseconds or seconds, so each order of magnitude is equally likely.
+        Moment::FirstBoot if episode.fault.kills() => {
+            (ladder(Nanos::from_millis(1), Nanos::from_secs(1), &mut rng), plan::Moment::Startup)
+        }
+        Moment::FirstBoot => (Nanos::ZERO, plan::Moment::Startup),
+        _ => (rng.time(quarter / 2..=quarter), plan::Moment::Anytime),
+    };
+    if workload.has_default_duration && moment != Moment::FirstBoot {
         let needed = at + episode.lasts + quarter + workload.calm;
         workload.duration = needed.min(workload.every * MOST_OPERATIONS);
     }
     let room = workload.duration.saturating_sub(workload.calm + at);
     let planned = |(fault, lasts): (Fault, Nanos)| {
-        let (when, lasts, draw) = (plan::Moment::Anytime, room.min(lasts), rng.next_u64());
-        PlannedFault { at, when, lasts, fault, draw }
+        let lasts = if moment == Moment::FirstBoot { lasts } else { room.min(lasts) };
+        PlannedFault { at, when: when.clone(), lasts, fault, draw: rng.next_u64() }
     };
     draw::with_faults(&workload, seed, faults.into_iter().map(planned).collect())
 }
 
 /// A timetable can name the leader of a whole cluster, but neither that of a role nor a follower.
-fn aim(mut fault: Fault, listed: &ListedFault, are_equal: bool, seed: u64) -> Vec<Fault> {
+fn aim(
+    mut fault: Fault,
+    listed: &ListedFault,
+    moment: Moment,
+    are_equal: bool,
+    seed: u64,
+) -> Vec<Fault> {
+    let any = listed.replicas[seed as usize % listed.replicas.len()];
     let nodes = match listed.victim {
         Victim::Own => return vec![fault],
+        Victim::Leader if moment == Moment::FirstBoot && fault.kills() => vec![any],
+        _ if moment == Moment::FirstBoot && listed.role > NodeId(1) => listed.replicas.clone(),
+        _ if moment > Moment::LateStart => {
+            listed.replicas.iter().copied().filter(|node| *node != any).collect()
+        }
         Victim::Leader if are_equal && listed.replicas.len() > 1 => {
             match fault.victims_mut() {
                 Some(victims) => *victims = NodeSpec::Leader,
@@ -259,7 +294,7 @@ fn aim(mut fault: Fault, listed: &ListedFault, are_equal: bool, seed: u64) -> Ve
         }
         Victim::Node(node) => vec![node],
         Victim::Role => listed.replicas.clone(),
-        _ => vec![listed.replicas[seed as usize % listed.replicas.len()]],
+        _ => vec![any],
     };
     nodes.into_iter().filter_map(|node| fault.aimed_at(node)).collect()
 }

@@ -8,7 +8,7 @@ use crate::facts::machine_log::{Feature, Sighting};
 use crate::faults::Fault;
 use crate::faults::http::Outcome;
 use crate::plan::script::Act;
-use crate::plan::{Moment, Plan};
+use crate::plan::{Moment, Overtime, Plan};
 use crate::workload::{Sampling, Workload, draw, load};
 use crate::world::WorldKind::{self, Exact, Processes};
 use chaos_node::{Nanos, NodeId, Rng};
@@ -368,7 +368,7 @@ fn shards_divide_the_sweep() {
 fn a_child_repeats_its_parent_and_begins_with_the_rare_point() {
     let runs = first("nodes: 3\nduration: 2s", 40);
     let mut points = Vec::new();
-    for Run { plan: child, .. } in runs.iter().filter(|run| run.is_of("child")) {
+    for Run { plan: child, .. } in runs.iter().filter(|run| run.is_of("I/O points")) {
         let parent = &runs[child.lineage.as_ref().unwrap().parent.unwrap() as usize - 100].plan;
         let past = |plan: &Plan| plan.split().1.before(Nanos::from_millis(340));
         assert_eq!((child.seed, past(child)), (parent.seed, past(parent)));
@@ -447,7 +447,13 @@ fn the_first_outages_share_a_run_and_only_the_one_that_failed_stops_growing() {
             progress.failed_in = progress.entries.first().cloned();
         }
     };
-    let campaign = Campaign::new("nodes: 1\nfaults: [kill: {}, pause: {}]", Exact, Scope::WHOLE);
+    let mut campaign =
+        Campaign::new("nodes: 1\nfaults: [kill: {}, pause: {}]", Exact, Scope::WHOLE);
+    // Like the partition of a role, this pause lasts for seconds in the sweep.
+    let mut state = super::State::new(&campaign.workload, Exact, Scope::WHOLE);
+    state.faults.iter_mut().for_each(|fault| fault.lasts = fault.lasts.min(Nanos::from_secs(9)));
+    let schedule = super::Schedule(super::generators::open(&mut state));
+    campaign.search = Search::with(state, schedule);
     let (runs, _) = Campaign { edit, ..campaign }.run(150);
     let entries = runs.iter().map(|run| run.progress.entries.join(", "));
     let outages = Vec::from_iter(entries.filter(|names| names.contains(" for ")));
@@ -460,6 +466,83 @@ fn a_single_node_is_dead_for_minutes_too() {
     let campaign = Campaign::new("nodes: 1\nfaults: [kill: {}]", Exact, Scope::WHOLE);
     let (runs, _) = campaign.run(60);
     assert!(tried(&runs).iter().any(|name| name.starts_with("kill for 40s")));
+}
+
+#[test]
+fn bytes_are_an_amount_if_values_can_be_long() {
+    for (size, expected) in [(1_000_000, true), (1000, false), (0, false)] {
+        let edit = &|_: &Plan, progress: &mut Progress| {
+            progress.value_size = progress.value_size.and(Some(size));
+        };
+        let campaign = Campaign::new("nodes: 1\nfaults: [kill: {}]", Exact, AUTO);
+        let (runs, _) = Campaign { edit, ..campaign }.complete();
+        let run = runs.iter().find(|run| run.tried() == ["kill with 128 MB"]);
+        assert_eq!(run.is_some(), expected, "{size}");
+        if let Some(Run { plan, .. }) = run {
+            let numbers = plan.operations().filter_map(|write| write.op.value.plain().parse().ok());
+            let bytes: u32 =
+                numbers.map(|number| crate::client::padding::size_of(number, size)).sum();
+            assert!((120..140).contains(&(bytes / 1_000_000)), "{bytes}");
+        }
+    }
+}
+
+#[test]
+fn one_node_is_alone_in_the_first_boot_and_after_an_outage_of_all() {
+    let (runs, _) =
+        Campaign::new("nodes: 3\nfaults: [kill: {}, pause: {}]", Exact, AUTO).complete();
+    for (name, when) in [
+        ("long pause in the first boot", Moment::Startup),
+        ("long kill while one node restarts alone", Moment::Anytime),
+    ] {
+        let plan = &runs.iter().find(|run| run.tried() == [name]).unwrap().plan;
+        let long = plan.faults.iter().filter(|fault| fault.lasts > Nanos::from_secs(5));
+        assert_eq!(Vec::from_iter(long.map(|fault| &fault.when)), [&when; 2], "{name}");
+    }
+}
+
+#[test]
+fn after_a_wait_in_vain_most_runs_wait_twice_as_long_as_the_slowest_recovery() {
+    let edit = &|plan: &Plan, progress: &mut Progress| {
+        progress.recovery = Nanos::from_secs(20);
+        if plan.id() == slot(2).seed {
+            let id = "recovery/did-not-serve@restart".parse().unwrap();
+            (progress.spent.probes, progress.spent.probe_cost) = (vec![Probe::Wait(id)], 500);
+        }
+    };
+    let mut campaign = Campaign { edit, ..Campaign::new("nodes: 1\nkeys: 2", Exact, Scope::WHOLE) };
+    campaign.workload.overtime = Some(Overtime { limit: Overtime::LIMIT, has_deadline: false });
+    campaign.workload.checks.push(crate::plan::Property::RECOVERY);
+    campaign.search = Search::new(&campaign.workload, Exact, Scope::WHOLE);
+    let (mut runs, _) = campaign.run(60);
+    runs.retain(|run| run.plan.lineage.is_some());
+    let limits = runs.iter().map(|run| run.plan.baseline.overtime.unwrap().limit);
+    let mut limits = Vec::from_iter(limits);
+    limits.dedup();
+    assert_eq!(limits, [Overtime::LIMIT, Nanos::from_secs(40), Overtime::LIMIT]);
+}
+
+#[test]
+fn outages_kill_several_nodes_only_if_the_workload_may_kill_all() {
+    for (victims, expected) in [("one", false), ("one, all", true)] {
+        let mut most = 0;
+        for run in
+            first(&format!("nodes: 3\nfaults: [kill: {{ victims: [{victims}] }}, pause: {{}}]"), 80)
+        {
+            let mut dead = BTreeSet::new();
+            for step in run.plan.script.iter().filter(|_| run.is_of("outages")) {
+                match &step.act {
+                    Act::Inject { fault, name: Some(name), .. } if fault.kills() => {
+                        dead.insert(name)
+                    }
+                    Act::End { name } => dead.remove(name),
+                    _ => continue,
+                };
+                most = most.max(dead.len());
+            }
+        }
+        assert_eq!((most > 0, most > 1), (true, expected), "{victims}");
+    }
 }
 
 const ACTIONS: &str = "nodes: 3\ndefault_faults: basic\nfaults: [command: { run: compact }, \

@@ -6,7 +6,7 @@ use crate::words::{Key, Words, clipped, key};
 use crate::{Entry, Source};
 use chaos_check::story::{columns, words};
 use chaos_node::{LeaseFact, Nanos, Observation, Role, Stance};
-use chaos_plan::facts::notes::PATTERN;
+use chaos_plan::facts::notes::EPISODE;
 use rustc_hash::FxHashMap;
 use std::rc::Rc;
 
@@ -262,7 +262,7 @@ fn sentence(graph: &Graph<'_>, step: &Step<'_>, observation: &Observation) -> Op
             {
                 clipped(&format!("recalls {text}"), 60)
             }
-            _ if observation.is_passive() || topic == PATTERN => return None,
+            _ if observation.is_passive() || topic == EPISODE => return None,
             _ if text.contains(&**topic)
                 || text.split(' ').filter(|word| !word.contains(char::is_numeric)).count() > 2 =>
             {

@@ -12,7 +12,7 @@ use chaos_client::Completion;
 use chaos_node::{Nanos, NodeId, Observation, OperationId, Reply};
 use chaos_plan::facts::capture::{CLOSING, RETRANSMITTED, is_handshake};
 use chaos_plan::facts::log_times;
-use chaos_plan::facts::notes::{BASELINE, LOGGED, Note, PATTERN};
+use chaos_plan::facts::notes::{BASELINE, EPISODE, LOGGED, Note};
 use chaos_plan::facts::steps::Trigger;
 use chaos_property::{OutageKind, Timeline};
 use chaos_text::text::bare;
@@ -202,7 +202,7 @@ fn events<'a>(graph: &Graph<'a>) -> Vec<(Nanos, NodeId, Event<'a>)> {
     }
     for traced in &execution.trace {
         let topic = traced.observation.event();
-        if !Completion::TOPICS.contains(&topic) && ![BASELINE, LOGGED, PATTERN].contains(&topic) {
+        if !Completion::TOPICS.contains(&topic) && ![BASELINE, LOGGED, EPISODE].contains(&topic) {
             events.push((traced.time, traced.node, Event::Observed(&traced.observation)));
         }
     }

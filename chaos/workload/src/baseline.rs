@@ -46,6 +46,7 @@ pub(super) fn of(plan: &Plan, workload: &Workload) -> Baseline {
     Baseline {
         survives_death: false,
         can_boot: false,
+        whole_wait: None,
         streak: if compares { STREAK } else { 0 },
         awaits_convergence: overtime.is_some()
             && workload.default_settle.is_some()

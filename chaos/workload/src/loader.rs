@@ -10,7 +10,7 @@ use super::{checks, own};
 use crate::MAX_DURATION;
 use chaos_check::check::PropertyExt;
 use chaos_node::{Nanos, NodeId, Operation, Profile};
-use chaos_plan::faults::{self, DefaultFaults, FaultFile, Source, disk, reset, upgrade};
+use chaos_plan::faults::{self, DefaultFaults, FaultFile, Source, disk, reset, upgrade, vanish};
 use chaos_plan::notation::units::{OneOf, Rate, Time};
 use chaos_plan::notation::{Diagnostic, Document, Location, Spanned, Tree};
 use chaos_plan::plan::{MOST_NODES, NO_MODEL, Property, TargetPlan, Timeouts};
@@ -93,7 +93,7 @@ impl Loader<'_> {
         let (document, profile, scripted) = (self.document, profile(&subject), raw.steps.is_some());
         let mut duration = self.duration(raw.duration.clone(), scripted)?;
         let checks = checks::properties(self.document, &raw, &profile, &target)?;
-        let implied_faults = implied_faults(&raw);
+        let implied_faults = implied_faults(&raw, &target, nodes);
         let (faults, script) = self.faults(&mut raw, (&target, &subject), nodes, duration)?;
         if scripted && raw.duration.is_none() {
             duration = duration.max(script::waits(&script).min(MAX_DURATION) + duration / 2);
@@ -620,14 +620,19 @@ fn stem(file: &str) -> String {
     stem.unwrap_or_else(|| "workload".to_owned())
 }
 
-fn implied_faults(raw: &File) -> Vec<&'static str> {
+fn implied_faults(raw: &File, target: &TargetPlan, nodes: u16) -> Vec<&'static str> {
     let is_reset = |fault: &Spanned<FaultFile>| matches!(fault.value, FaultFile::Reset(_));
-    match (&raw.faults, raw.default_faults) {
+    let mut kinds = match (&raw.faults, raw.default_faults) {
         (None, None) => vec![disk::KIND.name, reset::KIND.name],
-        (Some(listed), _) if listed.is_empty() || listed.iter().any(is_reset) => Vec::new(),
+        (Some(listed), _) if listed.is_empty() || listed.iter().any(is_reset) => return Vec::new(),
         (_, Some(DefaultFaults::Extended | DefaultFaults::Thorough)) => vec![reset::KIND.name],
-        _ => Vec::new(),
+        _ => return Vec::new(),
+    };
+    // The services of a Compose project lose their names in every kill.
+    if nodes > 1 && target.server.is_some() && !target.names().are_services() {
+        kinds.push(vanish::KIND.name);
     }
+    kinds
 }
 
 #[cfg(test)]

@@ -207,7 +207,7 @@ fn stopped_by(command: &FaultRecord, execution: &Execution) -> Vec<Outage> {
 fn outages(execution: &Execution) -> Vec<Outage> {
     let struck = |fault: &FaultRecord| {
         let kind = match fault.kind.as_str() {
-            "kill" | "power-cut" | "wipe" | "upgrade" | "terminate" | "recreate" => {
+            "kill" | "power-cut" | "wipe" | "upgrade" | "terminate" | "recreate" | "vanish" => {
                 OutageKind::Killed
             }
             "pause" => OutageKind::Paused,

@@ -119,6 +119,7 @@ pub fn plan(saved: &Regression, workload: &Workload) -> Option<Plan> {
             awaits_convergence: new.baseline.awaits_convergence,
             // A plan that was saved without overtime keeps its deadline.
             overtime: old.baseline.overtime.and(new.baseline.overtime),
+            whole_wait: None,
             ..old.baseline
         },
         recovery: new.recovery,

@@ -123,12 +123,18 @@ fn united(remarks: impl Iterator<Item = Remark>) -> BTreeSet<Remark> {
 fn sum(one: &Diagnostic, other: &Diagnostic) -> Option<Diagnostic> {
     use Diagnostic::{AmountsTried, SituationsLeft, SituationsTried};
     if let (
-        &AmountsTried { writes, outage, idle },
-        &AmountsTried { writes: other_writes, outage: other_outage, idle: other_idle },
+        &AmountsTried { writes, megabytes, outage, idle },
+        &AmountsTried {
+            writes: other_writes,
+            megabytes: other_megabytes,
+            outage: other_outage,
+            idle: other_idle,
+        },
     ) = (one, other)
     {
-        let (writes, outage) = (writes.max(other_writes), outage.max(other_outage));
-        return Some(AmountsTried { writes, outage, idle: idle.max(other_idle) });
+        let (writes, megabytes) = (writes.max(other_writes), megabytes.max(other_megabytes));
+        let (outage, idle) = (outage.max(other_outage), idle.max(other_idle));
+        return Some(AmountsTried { writes, megabytes, outage, idle });
     }
     let counts = |diagnostic: &Diagnostic| match diagnostic.clone() {
         SituationsLeft { tried, total, runs, examples } => Some(([tried, total, runs], examples)),

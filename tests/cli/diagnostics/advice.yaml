@@ -397,8 +397,8 @@ tested_by:
   search-limited: situations::a_bug_that_needs_a_long_value_is_found_and_a_limit_is_no_bug
   runs-missing: clusters::a_shard_that_gives_up_leaves_runs_for_a_resumed_campaign
   cluster-differs: clusters::a_job_compares_its_programs_with_those_of_the_campaign
-  no-failover: patterns::a_leader_stays_silent_until_a_slow_standby_takes_over
-  no-drill: patterns::a_stuck_replica_needs_a_drill_which_leaves_it_alive
+  no-failover: sequences::a_leader_stays_silent_until_a_slow_standby_takes_over
+  no-drill: sequences::a_stuck_replica_needs_a_drill_which_leaves_it_alive
   reaction-missed: defects::what_survives_a_dead_peer_must_survive_a_silent_one
   late-failover: defects::what_survives_a_dead_peer_must_survive_a_silent_one
   date-advanced: defects::rules::a_lease_ends_when_the_date_advances

@@ -29,7 +29,7 @@ pub(super) fn case(kind: &str, variant: &str) -> Option<Case> {
             |it| works(it, it.victim(), &it.during),
         ),
         ("wipe", "") => Case::new(plain, wiped),
-        ("recreate", "") => Case::new(plain, killed),
+        ("recreate" | "vanish", "") => Case::new(plain, killed),
         ("date-jump", "") => Case::new(json!({ "by": JUMP.to_string() }), stays_ahead),
         ("idle", "") => Case::new(json!({ "lasts": "3s" }), idled),
         ("upgrade", "") => Case::new(json!({}), upgraded),

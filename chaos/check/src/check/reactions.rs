@@ -128,7 +128,7 @@ pub fn absent(fault: &FaultRecord, nodes: u16) -> Vec<NodeId> {
         .collect()
 }
 
-/// The reaction for which the patterns of a run waited in vain, with the faults of that time.
+/// The reaction for which the generated steps of a run waited in vain, with the faults of that time.
 pub fn missed_reaction(plan: &Plan, execution: &Execution) -> Option<String> {
     let Some(ScriptEnd::Failed(failure)) =
         execution.script.as_ref().filter(|_| plan.has_generated_steps())

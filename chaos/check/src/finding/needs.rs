@@ -55,8 +55,8 @@ impl Class {
 
     /// Whether it is a restart with further damage, so that a plain one may suffice.
     fn includes_restart(self) -> bool {
-        use faults::{power_cut, recreate, upgrade, wipe};
-        [power_cut::KIND, wipe::KIND, recreate::KIND, upgrade::KIND]
+        use faults::{power_cut, recreate, upgrade, vanish, wipe};
+        [power_cut::KIND, wipe::KIND, recreate::KIND, upgrade::KIND, vanish::KIND]
             .iter()
             .any(|it| self == Class::Own(it.name))
     }

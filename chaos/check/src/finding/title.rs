@@ -6,7 +6,7 @@ use chaos_consensus::promises;
 use chaos_node::{Nanos, NodeId};
 use chaos_plan::faults::{
     disk, kill, links, partition, pause, power_cut, recreate, slow, slow_link, terminate, upgrade,
-    wipe,
+    vanish, wipe,
 };
 use chaos_plan::plan::{AllowedLoss, Plan};
 use chaos_property::{Execution, FaultRecord, ScriptEnd, ScriptFailure, Timeline};
@@ -174,9 +174,13 @@ fn described(plan: &Plan, fault: &FaultRecord, timeline: &Timeline<'_>) -> Strin
         (recreate::KIND, "recreated"),
         (upgrade::KIND, "upgraded"),
         (wipe::KIND, "wiped"),
+        (vanish::KIND, "killed and removed from DNS"),
         (slow::KIND, "slowed down"),
     ];
-    let verb = verbs.iter().find(|(kind, _)| kind.name == fault.kind).map(|(_, verb)| *verb);
+    let mut verb = verbs.iter().find(|(kind, _)| kind.name == fault.kind).map(|(_, verb)| *verb);
+    if upgrade::is_rollback(fault) {
+        verb = Some("rolled back");
+    }
     let name = |victim: &NodeId| match timeline
         .leaders_before(fault.attempted)
         .any(|it| it == *victim)

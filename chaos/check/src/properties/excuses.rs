@@ -58,8 +58,7 @@ impl Excuses {
 /// The times at which a node restarted while all nodes were dead.
 fn full_restarts(execution: &Execution) -> Vec<Nanos> {
     // The victim of a graceful shutdown runs on for an unknown part of its fault.
-    let kills =
-        || execution.faults.iter().filter(|it| ["kill", "power-cut", "wipe"].contains(&&*it.kind));
+    let kills = || execution.faults.iter().filter(|it| chaos_plan::faults::is_sudden_death(it));
     let lasts = |kill: &FaultRecord, time| {
         kill.applied.is_some_and(|from| from < time) && kill.ended.is_none_or(|to| time <= to)
     };

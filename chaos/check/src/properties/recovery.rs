@@ -10,7 +10,7 @@ use chaos_plan::facts::notes::Exchange;
 use chaos_plan::facts::probe::{Probe, Samples, Stage};
 use chaos_plan::facts::{RecordedRun, compat};
 use chaos_plan::faults::{Outage, outage};
-use chaos_plan::plan::Plan;
+use chaos_plan::plan::{Plan, Silence};
 use chaos_property::{Definition, Evidence, Fact, FaultRecord, RoleSpan, Run, Timeline, Verdict};
 use chaos_text::text::shortened;
 use std::collections::{BTreeMap, BTreeSet};
@@ -49,8 +49,12 @@ pub(crate) fn of_plan(plan: &Plan, deadline: Deadline, run: &RecordedRun<'_>) ->
         && plan.baseline.survives_death
         && evidence.flaw == "majority-did-not-serve"
     {
-        evidence.summary +=
-            ". A control with a kill instead did serve, so look for a call without a timeout";
+        evidence.summary += match plan.baseline.silence {
+            Some(Silence::Vanish) => {
+                ". A control in which its name still resolved did serve, so look at failed lookups"
+            }
+            _ => ". A control with a kill instead did serve, so look for a call without a timeout",
+        };
     }
     verdict
 }

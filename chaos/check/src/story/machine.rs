@@ -50,7 +50,7 @@ pub fn explanation(plan: &Plan, execution: &Recorded) -> Vec<String> {
 /// What the history does not show: faults at I/O points and in the first startup, and the size of values.
 fn conditions(plan: &Plan, execution: &Execution) -> Vec<String> {
     let is_aimed = |it: &PlannedFault| matches!(it.when, Moment::Point { .. } | Moment::Startup);
-    let watches = plan.kind() != PlanKind::Patterns
+    let watches = plan.kind() != PlanKind::Generated
         && plan.script.iter().any(|step| matches!(step.act, Act::Watch { .. }));
     let aimed = execution.faults.iter().filter(|record| match record.applied {
         // The fault of a step is attempted when its `watch` begins.

@@ -14,8 +14,8 @@ use std::fmt;
 
 /// The topic of a log line that matches a `never_logged` pattern.
 pub const LOGGED: &str = "log";
-/// The topic of the note that marks the beginning of a pattern.
-pub const PATTERN: &str = "pattern";
+/// The topic of the note that marks the beginning of an episode.
+pub const EPISODE: &str = "pattern";
 
 /// The topic of a sentence about the operations that work at a node before the faults.
 pub const BASELINE: &str = "baseline";

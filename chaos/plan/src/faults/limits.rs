@@ -42,10 +42,17 @@ impl WorldKind {
 
 /// The contract of a node has no signals, host names, HTTP, dates or read errors.
 fn of_hosted_nodes(trouble: Trouble) -> Option<&'static str> {
-    use Trouble::{Clock, Command, Disk, Dns, Http, Terminate, Time};
+    use Trouble::{Clock, Command, Disk, Dns, Http, NoName, Terminate, Time};
     let is_lacking = matches!(
         trouble,
-        Terminate | Command | Http | Time | Dns(_) | Clock(Skew::Back { .. }) | Disk(Unreadable)
+        Terminate
+            | Command
+            | Http
+            | Time
+            | Dns(_)
+            | NoName
+            | Clock(Skew::Back { .. })
+            | Disk(Unreadable)
     );
     is_lacking.then_some(unsupported::ONLY_UNMODIFIED)
 }

@@ -2,8 +2,8 @@
 //!
 //! **One fault is one file.** It holds the fault's keys in a workload, its data in a plan, what it
 //! does when it strikes and how the shrinker may make it milder. The list [`faults!`] below names
-//! every fault; no other code knows one by name. To add a fault, copy the file that is most like it,
-//! and add the file to the list. `slow_link.rs` is a short one.
+//! every fault. To add one, copy the file that is most like it, and add the file to the list. The search, the ids of
+//! findings and their titles also name the faults that they treat specially. `slow_link.rs` is a short one.
 //!
 //! A fault passes through three stages:
 //!
@@ -42,6 +42,7 @@ mod strike;
 pub mod terminate;
 pub mod unsupported;
 pub mod upgrade;
+pub mod vanish;
 mod victims;
 pub mod wipe;
 
@@ -89,6 +90,7 @@ faults! {
     split::{Split, SplitFile},
     date_jump::{DateJump, DateJumpFile},
     idle::{Idle, IdleFile},
+    vanish::{Vanish, VanishFile},
 }
 
 /// A set of faults with their default settings.
@@ -332,6 +334,11 @@ pub fn outage(fault: &FaultRecord) -> Option<Outage> {
 /// Whether the victims of a recorded outage may have run for a part of it, because they had a grace period.
 pub fn is_gradual(fault: &FaultRecord) -> bool {
     [terminate::KIND.name, upgrade::KIND.name, recreate::KIND.name].contains(&fault.kind.as_str())
+}
+
+/// Whether the victims of a recorded fault died at the moment of its injection.
+pub fn is_sudden_death(fault: &FaultRecord) -> bool {
+    outage(fault) == Some(Outage::Killed) && !is_gradual(fault)
 }
 
 /// Whether a recorded fault found a victim, and succeeded if it is a command.

@@ -121,6 +121,8 @@ pub enum Trouble {
     /// Its connections are reset at this share of segments.
     Reset(Ppm),
     Dns(DnsFailure),
+    /// Other nodes cannot resolve its names.
+    NoName,
     /// The rest have orders of their own.
     Terminate,
     Command,

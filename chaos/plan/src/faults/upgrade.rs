@@ -53,13 +53,20 @@ pub struct Upgrade {
     pub rollback: bool,
 }
 
+const ROLL_BACK: &str = "roll back";
+
+/// Whether a recorded fault has returned a node to its old version.
+pub fn is_rollback(fault: &chaos_property::FaultRecord) -> bool {
+    fault.kind == KIND.name && fault.what.starts_with(ROLL_BACK)
+}
+
 impl Strikes for Upgrade {
     fn strike(&self, strike: &mut Strike<'_>) -> Struck {
         let done = &mut *strike.done;
         if self.rollback && strike.nodes.iter().all(|node| done.upgraded.contains(node)) {
             (done.upgraded, done.rolls_back) = (Vec::new(), !done.rolls_back);
         }
-        let what = if done.rolls_back { "roll back" } else { "upgrade" };
+        let what = if done.rolls_back { ROLL_BACK } else { "upgrade" };
         Struck::nodes(what, strike.upgrade(self.stop))
     }
 }

@@ -3,6 +3,7 @@
 use super::{AllowedLoss, Plan};
 use crate::faults::partition::{self, Partition, Shape};
 use crate::faults::pause::{self, Pause};
+use crate::faults::vanish::{self, Vanish};
 use crate::faults::{Fault, NodeSpec};
 use chaos_node::{Nanos, NodeId, Value};
 use serde::{Deserialize, Serialize};
@@ -34,6 +35,10 @@ pub struct Baseline {
     /// Without it, the run ends when `recovery` is over.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub overtime: Option<Overtime>,
+    /// The limit of its overtime, if the search has shortened that because another run has waited in vain. A short wait
+    /// never shows a new violation.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub whole_wait: Option<Nanos>,
     /// Whether a run with a final violation gets no overtime. An accepted one must not hide a second failure.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub ends_at_violation: bool,
@@ -63,24 +68,30 @@ pub struct Baseline {
     pub ignores_roles: bool,
 }
 
-/// The ways in which a node can be absent without closing its connections.
+/// The ways in which a node can be absent other than by a plain kill.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Silence {
     Pause,
     Partition,
+    Vanish,
 }
 
 impl Silence {
     /// That of a kind of fault.
     pub fn of(kind: &str) -> Option<Silence> {
-        let all = [(pause::KIND.name, Silence::Pause), (partition::KIND.name, Silence::Partition)];
+        let all = [
+            (pause::KIND.name, Silence::Pause),
+            (partition::KIND.name, Silence::Partition),
+            (vanish::KIND.name, Silence::Vanish),
+        ];
         all.into_iter().find(|(name, _)| *name == kind).map(|(_, silence)| silence)
     }
 
     pub fn fault(self, node: NodeId) -> Fault {
         match self {
             Silence::Pause => Pause { victims: NodeSpec::Node(node) }.into(),
+            Silence::Vanish => Vanish { victims: NodeSpec::Node(node) }.into(),
             Silence::Partition => {
                 Partition { node: Some(node), ..Partition::of(Shape::One) }.into()
             }
@@ -107,6 +118,24 @@ impl Baseline {
     pub fn is_empty(&self) -> bool {
         *self == Baseline::default()
     }
+
+    pub fn shorten_wait(&mut self, most: Nanos) {
+        if let Some(overtime) =
+            self.overtime.as_mut().filter(|it| !it.has_deadline && most < it.limit)
+        {
+            self.whole_wait = Some(std::mem::replace(&mut overtime.limit, most));
+        }
+    }
+
+    pub fn restore_wait(&mut self) {
+        (self.overtime, self.whole_wait) = (self.whole_overtime(), None);
+    }
+
+    /// The overtime before it was [shortened](Baseline::shorten_wait).
+    pub fn whole_overtime(&self) -> Option<Overtime> {
+        let overtime = self.overtime?;
+        Some(Overtime { limit: self.whole_wait.unwrap_or(overtime.limit), ..overtime })
+    }
 }
 
 impl Plan {
@@ -126,8 +155,13 @@ impl Plan {
 
     /// How many of the last reads must succeed within the time to recover.
     pub fn timed_reads(&self) -> usize {
-        let keys = self.final_reads.len().min(self.baseline.timed_keys.unwrap_or(usize::MAX));
-        keys * if self.read_each_node { self.serving().into() } else { 1 }
+        self.own_keys().len() * if self.read_each_node { self.serving().into() } else { 1 }
+    }
+
+    /// The keys of the final reads, without those that chaos has added.
+    pub fn own_keys(&self) -> &[Value] {
+        &self.final_reads
+            [..self.final_reads.len().min(self.baseline.timed_keys.unwrap_or(usize::MAX))]
     }
 
     /// Whether a recovery after the [time to recover](Plan::time_to_recover) is a violation.
@@ -143,7 +177,7 @@ impl Plan {
 
     /// How long a failover may take if the workload states neither `failover` nor `recovery`.
     pub fn failover_limit(&self) -> Option<Nanos> {
-        let overtime = self.baseline.overtime?;
+        let overtime = self.baseline.whole_overtime()?;
         (self.failover.is_none() && !overtime.has_deadline).then_some(overtime.limit)
     }
 

@@ -12,26 +12,26 @@ pub enum PlanKind {
     Timetable,
     /// The `steps` of a workload.
     Written,
-    /// The fault sequences of the search.
-    Patterns,
+    /// The scripts of the search.
+    Generated,
 }
 
 impl Plan {
     pub fn kind(&self) -> PlanKind {
         let is_internal = |step: &ScriptStep| {
             step.scaled
-                || matches!(step.act, Act::Pattern { .. } | Act::Load { .. } | Act::Drill { .. })
+                || matches!(step.act, Act::Episode { .. } | Act::Load { .. } | Act::Drill { .. })
         };
         match self.script.first() {
             None => PlanKind::Timetable,
             Some(step) if step.line > 0 => PlanKind::Written,
-            Some(_) if self.script.iter().any(is_internal) => PlanKind::Patterns,
+            Some(_) if self.script.iter().any(is_internal) => PlanKind::Generated,
             Some(_) => PlanKind::Derived,
         }
     }
 
     pub fn has_generated_steps(&self) -> bool {
-        matches!(self.kind(), PlanKind::Derived | PlanKind::Patterns)
+        matches!(self.kind(), PlanKind::Derived | PlanKind::Generated)
     }
 
     pub fn has_written_steps(&self) -> bool {

@@ -37,7 +37,7 @@ pub fn default_within(to: &Selection, waits: bool) -> Nanos {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ScriptStep {
-    /// Its line in the workload, or 0 in a pattern.
+    /// Its line in the workload, or 0 if it is generated.
     pub line: u64,
     pub act: Act,
     /// Whether its times count in units of [`FAILOVER`]. The run's first fault measures that: it lasts until another node leads.
@@ -177,8 +177,9 @@ pub enum Act {
         within: Nanos,
         waits: bool,
     },
-    /// Marks the beginning of a pattern, which ends all of its faults. Workloads have neither this step nor the next two.
-    Pattern {
+    /// Marks the beginning of an episode, which ends all of its faults. Workloads have neither this step nor the next two.
+    #[serde(rename = "pattern")]
+    Episode {
         name: String,
     },
     /// Replaces the operations that the plan's clients have yet to start. The time of each counts from the start of

@@ -1,4 +1,4 @@
-//! Turns patterns into the timetable that one of their executions followed.
+//! Turns generated steps into the timetable that one of their executions followed.
 //!
 //! Shrinking can move and remove single operations of a timetable, and a control needs the load without the faults.
 
@@ -12,7 +12,7 @@ use chaos_node::{Nanos, NodeId, Value};
 use chaos_property::{Execution, Timeline};
 
 impl Plan {
-    /// The operations and faults of this execution, each at its time and its node. A plan without patterns stays.
+    /// The operations and faults of this execution, each at its time and its node. A plan without such steps stays.
     #[must_use]
     pub fn as_executed(&self, execution: &Execution) -> Plan {
         let mut plan = self.clone();

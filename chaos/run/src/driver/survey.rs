@@ -137,11 +137,7 @@ impl<'a> Survey<'a> {
     pub(super) fn next(&mut self) -> Option<PlannedOperation> {
         let &(node, operation) = self.round.queue.front()?;
         // A store may have lost only some of its shards, so the writes of a streak go to different keys.
-        let keys = self
-            .plan
-            .final_reads
-            .iter()
-            .take(self.plan.baseline.timed_keys.unwrap_or(usize::MAX).max(1));
+        let keys = self.plan.own_keys().iter();
         let is_probe = self.probe.is_some_and(|probe| probe.write == operation.f);
         let key = keys.cycle().nth(if is_probe { self.round.streak.length } else { 0 })?;
         let key = if operation.keyless { &Value::Nil } else { key };

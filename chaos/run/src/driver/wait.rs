@@ -101,7 +101,11 @@ impl Wait {
             usual: Nanos::MAX,
             overtime: plan.baseline.overtime.map_or(Nanos::ZERO, |overtime| overtime.limit),
             is_stated: plan.has_deadline(),
-            date: if can_advance_date { Date::MayAdvance } else { Date::Fixed },
+            date: if can_advance_date && plan.baseline.whole_wait.is_none() {
+                Date::MayAdvance
+            } else {
+                Date::Fixed
+            },
             stalled: Nanos::ZERO,
             stalled_since: Nanos::ZERO,
             noted: None,

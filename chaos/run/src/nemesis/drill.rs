@@ -118,8 +118,11 @@ impl Nemesis {
         }
         match self.drill.next(view.leader) {
             Some(victim) if let Some(silence) = self.drill.silence => {
-                self.drill.silenced.push(victim);
-                self.add(silence.fault(victim), now)
+                let fault = silence.fault(victim);
+                if !fault.kills() {
+                    self.drill.silenced.push(victim);
+                }
+                self.add(fault, now)
             }
             Some(victim) => self.add(Kill { victims: NodeSpec::Node(victim) }.into(), now),
             None => Vec::new(),

@@ -1,4 +1,4 @@
-//! Amounts that grow: the number of writes, and the length of outages and of idleness.
+//! Amounts that grow: the number of writes, their bytes, and the length of outages and of idleness.
 //!
 //! Systems compact, give up and expire at thresholds that chaos cannot know. So each amount is multiplied from run to run,
 //! and the cheapest next step goes first. All earlier steps together cost a third of the last.
@@ -6,11 +6,12 @@
 //! The first outages of a role share a run, like its other single conditions.
 
 use super::{Finished, PlanGenerator, Proposal};
+use crate::client::padding;
 use crate::experiment::growth::FACTOR;
 use crate::faults::Fault;
 use crate::plan::AllowedLoss;
 use crate::search::ledger::{EntryId, RUN, Status};
-use crate::search::listed::ListedFault;
+use crate::search::listed::{LEASES, ListedFault};
 use crate::search::schedule::Share;
 use crate::search::situation::{self, Data, Load, Situation, Victim};
 use crate::search::state::State;
@@ -23,24 +24,29 @@ const NAME: &str = "amounts";
 pub(super) const FIRST_WRITES: u64 = 800;
 /// The number of first outages that fit into a run.
 const SHARED: u64 = 4;
-const FIRST_TIME: Nanos = Nanos::from_secs(40);
+const FIRST_TIME: Nanos = LEASES;
+/// Stores flush, rotate and checkpoint after 64 to 100 MB, which this exceeds.
+const FIRST_MEGABYTES: u64 = 128;
+/// A step of bytes is left out if the program's values are so short that it needs more writes.
+const MAX_WRITES: u64 = 51_200;
 /// A step that would cost more is left out, because it could exceed the CPU limit of a run.
 const MAX_COST: u64 = 10_000_000;
 
 #[derive(Clone, Copy)]
 enum Amount {
     Writes,
+    Bytes,
     Idleness,
     /// The time of `may_lose` between two crashes, which are the fault with this index.
     Window(usize, Nanos),
-    /// Of the fault with this index.
-    Outage(usize),
+    /// Of the fault with this index, with its first length.
+    Outage(usize, Nanos),
 }
 
 impl Amount {
     /// The role whose other outages may share a run with its first step. Replicas need the whole run to catch up.
     fn shared_role(self, state: &State) -> Option<NodeId> {
-        let Amount::Outage(index) = self else { return None };
+        let Amount::Outage(index, FIRST_TIME) = self else { return None };
         let (fault, workload) = (&state.faults[index], &state.workload);
         fault
             .group()
@@ -61,11 +67,8 @@ pub(super) fn open(state: &mut State, weight: u64) -> Option<Share> {
     let State { workload, world, faults, .. } = &*state;
     // Each has the number of steps that `-n auto` takes, and of all its steps.
     let mut amounts = Vec::new();
-    let allows = |data| limits::of_data(workload, *world, data).is_none();
-    if !closing_faults(state).is_empty() {
-        amounts.extend(allows(Data::Writes(0)).then_some((Amount::Writes, 3, 5)));
-        amounts.extend(allows(Data::Aged(FIRST_TIME)).then_some((Amount::Idleness, 2, 4)));
-    }
+    amounts.extend(allows(state, Data::Writes(0)).then_some((Amount::Writes, 3, 5)));
+    amounts.extend(allows(state, Data::Aged(FIRST_TIME)).then_some((Amount::Idleness, 2, 4)));
     let mut seen = BTreeSet::new();
     for (index, fault) in faults.iter().enumerate() {
         if let Some(window) = workload.allowed_loss.and_then(AllowedLoss::window)
@@ -81,14 +84,31 @@ pub(super) fn open(state: &mut State, weight: u64) -> Option<Share> {
             && limits::of_minutes(workload, *world).is_none()
             && seen.insert((fault.label, fault.role))
         {
-            // The third step outlasts two rounds of five-minute retries.
-            amounts.push((Amount::Outage(index), if is_kill { 3 } else { 2 }, 4));
+            amounts.push(match fault.lasts >= FIRST_TIME {
+                // The sweep has the first step.
+                true if !is_kill => (Amount::Outage(index, FIRST_TIME * FACTOR), 1, 3),
+                // The third step outlasts two rounds of five-minute retries.
+                _ => (Amount::Outage(index, FIRST_TIME), if is_kill { 3 } else { 2 }, 4),
+            });
         }
     }
-    amounts.retain(|_| state.scope.has_list && state.deal());
-    let goes_beyond = !state.scope.is_auto && state.world == WorldKind::Exact;
-    let mut ladders = Vec::new();
+    let mut ladders = Amounts(Vec::new());
     for (amount, needed, most) in amounts {
+        ladders.add(state, amount, needed, most);
+    }
+    if let (Some(size), WorldKind::Exact) = (state.workload.max_value_size, state.world) {
+        ladders.add_bytes(state, size);
+    }
+    (state.scope.has_list && !state.faults.is_empty()).then(|| Share::new(NAME, weight, ladders))
+}
+
+impl Amounts {
+    /// `-n auto` takes the `needed` steps of an amount, and a longer campaign up to `most`.
+    fn add(&mut self, state: &mut State, amount: Amount, needed: usize, most: usize) {
+        if !(state.scope.has_list && state.deal()) {
+            return;
+        }
+        let goes_beyond = !state.scope.is_auto && state.world == WorldKind::Exact;
         let steps = (0..if goes_beyond { most } else { needed }).map(|step| {
             let name = episodes(state, amount, step, 0).remove(0).name;
             let size = match step {
@@ -98,9 +118,29 @@ pub(super) fn open(state: &mut State, weight: u64) -> Option<Share> {
             };
             state.ledger.add(NAME, name, size)
         });
-        ladders.push(Ladder { amount, steps: steps.collect(), measured: None });
+        self.0.push(Ladder { amount, steps: steps.collect(), measured: None });
     }
-    (!ladders.is_empty()).then(|| Share::new(NAME, weight, Amounts(ladders)))
+
+    /// Bytes can be listed only when the size of the program's values is known.
+    fn add_bytes(&mut self, state: &mut State, value_size: u32) {
+        let fits = |step: &u32| {
+            let megabytes = FIRST_MEGABYTES * FACTOR.pow(*step);
+            padding::values_for(megabytes, value_size).is_some_and(|writes| writes <= MAX_WRITES)
+        };
+        let steps = (0..2).take_while(fits).count();
+        if steps > 0 && allows(state, Data::Writes(0)) {
+            self.add(state, Amount::Bytes, 1, steps);
+            // It reveals I/O points, so it precedes the amounts of time.
+            self.0.sort_by_key(|ladder| {
+                matches!(ladder.amount, Amount::Idleness | Amount::Outage(..))
+            });
+        }
+    }
+}
+
+fn allows(state: &State, data: Data) -> bool {
+    limits::of_data(&state.workload, state.world, data).is_none()
+        && !closing_faults(state).is_empty()
 }
 
 /// The faults that show what became of the data: an outage of a follower, one of the leader, and a restart of all.
@@ -121,15 +161,16 @@ fn episodes(state: &State, amount: Amount, step: usize, seed: u64) -> Vec<situat
     let times = FACTOR.pow(step as u32);
     let (faults, data) = match amount {
         Amount::Writes => (closing_faults(state), Data::Writes(FIRST_WRITES * times)),
+        Amount::Bytes => (closing_faults(state), Data::Megabytes(FIRST_MEGABYTES * times)),
         Amount::Idleness => (closing_faults(state), Data::Aged(FIRST_TIME * times)),
         Amount::Window(fault, window) => (vec![fault; 2], Data::Aged(window)),
-        Amount::Outage(fault) => (vec![fault], Data::Tiny),
+        Amount::Outage(fault, _) => (vec![fault], Data::Tiny),
     };
     let episode = |fault| Situation { data, ..Situation::usual(fault) }.episode(state, seed);
     let mut episodes = Vec::from_iter(faults.into_iter().map(episode));
-    if let Amount::Outage(fault) = amount {
-        episodes[0].name = format!("{} for {}", state.faults[fault].name, FIRST_TIME * times);
-        episodes[0].lasts = situation::offbeat(FIRST_TIME * times, seed);
+    if let Amount::Outage(fault, first) = amount {
+        episodes[0].name = format!("{} for {}", state.faults[fault].name, first * times);
+        episodes[0].lasts = situation::offbeat(first * times, seed);
     } else if let Amount::Window(..) = amount {
         episodes[0].name += " since a restart";
         episodes[0].situation.data = Data::Tiny;
@@ -185,6 +226,9 @@ impl PlanGenerator for Amounts {
 
     fn observe(&mut self, state: &mut State, run: &Finished<'_>) {
         let progress = &run.result.progress;
+        if let Some(size) = progress.value_size {
+            self.add_bytes(state, size);
+        }
         for ladder in &mut self.0 {
             let Some(step) = ladder.steps.iter().position(|id| run.tries.contains(id)) else {
                 continue;

@@ -1,21 +1,20 @@
 //! Children: a run repeats an earlier one up to something rare, and has one more fault exactly there.
 //!
-//! A crash window between two system calls lasts microseconds, so a random time does not hit it. A child can be a
-//! parent, which puts a fault inside the recovery from another. Where no script can wait for a point, and at
-//! assertions, `-n auto` has a child for each feature of a run without a parent.
+//! They serve where no script can wait for an I/O point, and at assertions. `-n auto` has a child for each such feature of a
+//! run without a parent. A child can be a parent, which puts a fault inside the recovery from another.
 //!
 //! The times of a child drift once it has read its new fault. So the fault names the occurrence of its point.
 
 use super::points::{self, MAX_CLASSES};
-use super::{Finished, PlanGenerator, Proposal, ending};
+use super::{Proposal, ending};
 use crate::facts::machine_log::{Feature, Sighting};
 use crate::faults::disk::DiskTrouble;
 use crate::faults::{Fault, NodeSpec};
 use crate::plan::{Io, IoPoint, Moment, Plan, PlannedFault};
+use crate::search::RunResult;
 use crate::search::allowed::{self, Allowed};
 use crate::search::ledger::{EntryId, RUN};
 use crate::search::listed::role_of;
-use crate::search::schedule::Share;
 use crate::search::state::{Key, State};
 use crate::workload::{Workload, draw};
 use crate::world::WorldKind;
@@ -33,7 +32,7 @@ const DRIFT: Nanos = Nanos::from_millis(50);
 /// One child in so many has the ending that reveals damage.
 const ENDINGS: u64 = 4;
 
-struct Children {
+pub(super) struct Children {
     allowed: Vec<Allowed>,
     /// By feature, the runs that have reached it, the newest last.
     parents: BTreeMap<Key, Vec<(Arc<Plan>, Sighting)>>,
@@ -49,14 +48,22 @@ struct Choice {
     entry: Option<EntryId>,
 }
 
-pub(super) fn open(state: &State, weight: u64) -> Option<Share> {
-    let (allowed, (parents, choices)) = (allowed::all(&state.workload), Default::default());
-    (state.world == WorldKind::Exact && !allowed.is_empty())
-        .then(|| Share::new(NAME, weight, Children { allowed, parents, choices }))
-}
+impl Children {
+    /// None if no run can be repeated exactly, or the workload lets the search aim no fault.
+    pub(super) fn new(state: &State) -> Option<Children> {
+        let (allowed, (parents, choices)) = (allowed::all(&state.workload), Default::default());
+        (state.world == WorldKind::Exact && !allowed.is_empty()).then_some(Children {
+            allowed,
+            parents,
+            choices,
+        })
+    }
 
-impl PlanGenerator for Children {
-    fn observe(&mut self, state: &mut State, Finished { result, .. }: &Finished<'_>) {
+    pub(super) fn has_pending(&self, state: &State) -> bool {
+        self.choices.iter().filter_map(|choice| choice.entry).any(|id| state.ledger.is_pending(id))
+    }
+
+    pub(super) fn observe(&mut self, state: &mut State, result: &RunResult) {
         let plan = &result.plan;
         let depth = plan.faults.iter().filter(|it| matches!(it.when, Moment::Point { .. })).count();
         // After a backlog, a child would not have the load of its parent.
@@ -65,7 +72,11 @@ impl PlanGenerator for Children {
             return;
         }
         let plan = Arc::new(plan.clone());
+        let has_scripts = points::applies(state);
         for sighting in &result.reached {
+            if has_scripts && matches!(sighting.feature, Feature::Point(_)) {
+                continue;
+            }
             let key = (role_of(&state.workload, sighting.node), sighting.feature.clone());
             if !self.parents.contains_key(&key) {
                 self.add(state, &key, sighting, depth);
@@ -77,7 +88,7 @@ impl PlanGenerator for Children {
     }
 
     /// Rare features come first. So does a truncation, because a file that is rewritten in place seldom survives a crash.
-    fn propose(&mut self, state: &State, seed: u64) -> Option<Proposal> {
+    pub(super) fn propose(&mut self, state: &State, seed: u64) -> Option<Proposal> {
         let pending = |choice: &Choice| choice.entry.filter(|id| state.ledger.is_pending(*id));
         let (index, choice) = self.choices.iter().enumerate().min_by_key(|(_, choice)| {
             let Choice { key, tries, .. } = choice;
@@ -88,20 +99,18 @@ impl PlanGenerator for Children {
         self.choices[index].tries += 1;
         Some(Proposal { parent, ..Proposal::new(NAME, plan, entry) })
     }
-}
 
-impl Children {
     /// Adds the faults of a new feature, of which at most the first is listed.
     fn add(&mut self, state: &mut State, key: &Key, sighting: &Sighting, depth: usize) {
         let mut moment = match &key.1 {
             _ if depth > 0 || self.parents.len() >= MAX_CLASSES => None,
-            Feature::Point(point) => (!points::applies(state)).then(|| point.to_string()),
+            Feature::Point(point) => Some(point.to_string()),
             Feature::Assertion(message) => Some(format!("at the assertion `{message}`")),
         };
         for (fault, allowed) in self.allowed.iter().enumerate() {
             if !forms(&state.workload, allowed, sighting, false).is_empty() {
                 let name = moment.take().map(|moment| format!("{} {moment}", allowed.source.kind));
-                let entry = name.map(|name| state.ledger.add(NAME, name, RUN));
+                let entry = name.map(|name| state.ledger.add(points::NAME, name, RUN));
                 self.choices.push(Choice { key: key.clone(), fault, tries: 0, entry });
             }
         }

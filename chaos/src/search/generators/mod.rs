@@ -7,12 +7,11 @@ pub(super) mod points;
 pub(super) mod random;
 mod sequences;
 pub(super) mod situations;
-mod startup;
 
 use super::feedback::RunResult;
 use super::ledger::EntryId;
-use super::patterns::Family;
 use super::schedule::Share;
+use super::scripts::Family;
 use super::situation::Data;
 use super::state::State;
 use crate::plan::Plan;
@@ -57,17 +56,15 @@ pub(super) struct Finished<'a> {
 
 /// Those that have anything to try in this workload.
 pub(super) fn open(state: &mut State) -> Vec<Share> {
-    let has_scripts = points::applies(state) || state.faults.iter().any(|fault| fault.has_episodes);
     let is_election = state.workload.target.is_election();
     let all = [
         sequences::open(state, Family::Churn, if is_election { 3 } else { 8 }),
         situations::open(state, 6),
         sequences::open(state, Family::Deck, 3),
-        points::open(state, 3),
+        points::open(state),
         amounts::open(state, 2),
         sequences::open(state, Family::CrashLoop, if state.workload.nodes == 1 { 5 } else { 2 }),
-        children::open(state, if has_scripts { 1 } else { 6 }),
-        startup::open(state, 1),
+        sequences::open(state, Family::Outages, 3),
     ];
     let mut shares = Vec::from_iter(all.into_iter().flatten());
     // Only seeds inject some faults, and in the protocols that chaos hosts they aim at the events of nodes.

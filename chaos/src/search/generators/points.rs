@@ -1,12 +1,14 @@
 //! A fault at each class of I/O points that a run has reached: of the node itself, or of its peer.
 //!
+//! A script waits for the point. Where no script can, and at assertions, a [child](super::children) has the fault.
+//!
 //! A class is a pair of operations of one thread, so a thread pool has a class for almost every pair. Therefore a class
 //! on files is listed only if it is the first before its second operation, or the first after its first one.
 //!
 //! A class that the run of an [action](crate::search::actions) has revealed is awaited during that action.
 
 use super::amounts::FIRST_WRITES;
-use super::children::matters;
+use super::children::{Children, matters};
 use super::{Finished, PlanGenerator, Proposal};
 use crate::facts::machine_log::{Feature, Sighting};
 use crate::faults::Fault;
@@ -21,7 +23,7 @@ use crate::search::{LIST, limits};
 use crate::world::WorldKind;
 use chaos_node::NodeId;
 
-const NAME: &str = "I/O points";
+pub(super) const NAME: &str = "I/O points";
 /// Each power cut is one sample of what the disk may lose.
 const POWER_CUTS: usize = 3;
 /// A point that a run reaches this often is assumed to need only writes, and no restart.
@@ -42,13 +44,18 @@ struct Class {
     entries: Vec<EntryId>,
 }
 
-struct Points(Vec<Class>);
-
-pub(in crate::search) fn open(state: &State, weight: u64) -> Option<Share> {
-    (applies(state) && state.scope.has_list).then(|| Share::new(NAME, weight, Points(Vec::new())))
+struct Points {
+    classes: Vec<Class>,
+    children: Children,
 }
 
-pub(super) fn applies(state: &State) -> bool {
+pub(in crate::search) fn open(state: &State) -> Option<Share> {
+    let points = Points { classes: Vec::new(), children: Children::new(state)? };
+    let has_scripts = state.faults.iter().any(|fault| fault.has_episodes) || applies(state);
+    Some(Share::new(NAME, if has_scripts { 3 } else { 6 }, points))
+}
+
+pub(in crate::search) fn applies(state: &State) -> bool {
     state.world == WorldKind::Exact && state.faults.iter().any(|fault| may_wait(state, fault))
 }
 
@@ -102,7 +109,7 @@ impl Points {
         // A disk error or a dead peer fails the next operation, whatever came before.
         let (mut has_after, mut has_before) = (!fault.form().kills() || peer.is_some(), false);
         let cause = new.cause(state).map(|action| action.origin);
-        for known in &mut self.0 {
+        for known in &mut self.classes {
             if known.cause(state).map(|action| action.origin) != cause {
                 continue;
             }
@@ -117,8 +124,8 @@ impl Points {
             }
         }
         // Each of these would repeat thousands of writes.
-        let is_optional = new.data > Data::Writes(FIRST_WRITES);
-        let is_excluded = self.0.len() >= MAX_CLASSES || (is_optional && state.scope.is_auto);
+        let is_optional = matches!(new.data, Data::Writes(count) if count > FIRST_WRITES);
+        let is_excluded = self.classes.len() >= MAX_CLASSES || (is_optional && state.scope.is_auto);
         if (has_after && has_before) || is_excluded {
             return;
         }
@@ -129,7 +136,7 @@ impl Points {
         for _ in 0..if matches!(fault.form(), Fault::PowerCut(_)) { POWER_CUTS } else { 1 } {
             new.entries.push(state.ledger.add(NAME, name.clone(), size));
         }
-        self.0.push(new);
+        self.classes.push(new);
     }
 }
 
@@ -147,7 +154,7 @@ impl Class {
             Data::Tiny | Data::Empty => 1,
             Data::Long => 2,
             Data::Aged(_) | Data::Writes(..=FIRST_WRITES) => RUN / 2,
-            Data::Writes(_) => RUN,
+            Data::Writes(_) | Data::Megabytes(_) => RUN,
         }
     }
 
@@ -182,7 +189,7 @@ impl Class {
 impl PlanGenerator for Points {
     fn propose(&mut self, state: &State, seed: u64) -> Option<Proposal> {
         let mut pending = Vec::new();
-        for class in &self.0 {
+        for class in &self.classes {
             let fault = &state.faults[class.fault];
             let after = class.watch.point.after.as_ref().map(|operation| operation.io);
             let has_all_files = !matches!(after, Some(Io::Truncate | Io::Rename | Io::Remove));
@@ -194,6 +201,9 @@ impl PlanGenerator for Points {
                 let rank = (group.0, class.data, attempt, late);
                 pending.extend(state.ledger.is_pending(id).then_some((rank, group, class, id)));
             }
+        }
+        if pending.is_empty() || self.children.has_pending(state) {
+            return self.children.propose(state, seed);
         }
         pending.sort_by_key(|(rank, _, class, _)| (*rank, class.fault));
         let (_, first @ (_, data, _, size), ..) = *pending.first()?;
@@ -210,6 +220,10 @@ impl PlanGenerator for Points {
     }
 
     fn observe(&mut self, state: &mut State, run: &Finished<'_>) {
+        self.children.observe(state, run.result);
+        if !state.scope.has_list {
+            return;
+        }
         let data = if run.data == Data::Empty { Data::Tiny } else { run.data };
         let is_tried = |action: &Action| action.entry.is_some_and(|id| run.tries.contains(&id));
         let action = state.actions.iter().position(is_tried);

@@ -1,11 +1,11 @@
-//! The runs of one family of [fault sequences](crate::search::patterns).
+//! The runs of one family of [scripts](crate::search::scripts).
 
 use super::{Finished, PlanGenerator, Proposal};
 use crate::facts::machine_log::Feature;
 use crate::plan::IoPoint;
 use crate::search::MIN_RUNS;
-use crate::search::patterns::{self, Family, Patterns};
 use crate::search::schedule::Share;
+use crate::search::scripts::{self, Family, Scripts, outages};
 use crate::search::state::State;
 use chaos_node::NodeId;
 
@@ -18,15 +18,20 @@ struct Sequences {
 }
 
 pub(super) fn open(state: &mut State, family: Family, weight: u64) -> Option<Share> {
-    if !family.applies(&state.workload, state.world) {
+    let applies = match family {
+        Family::Outages => !outages::candidates(state).is_empty(),
+        _ => family.applies(&state.workload, state.world),
+    };
+    if !applies {
         return None;
     }
     let (name, runs) = match family {
         // Bugs of consensus need many runs.
         Family::Churn if !state.workload.target.is_election() => ("churn", 2 * MIN_RUNS),
         Family::Churn => ("churn", MIN_RUNS / 2),
-        Family::Deck => ("fault sequences", patterns::DECK.len() as u64),
+        Family::Deck => ("fault sequences", scripts::DECK.len() as u64),
         Family::CrashLoop => ("crash loops", 0),
+        Family::Outages => ("outages", weight),
     };
     state.add_runs(name, runs);
     // Shards begin with different sequences.
@@ -37,13 +42,16 @@ pub(super) fn open(state: &mut State, family: Family, weight: u64) -> Option<Sha
 impl PlanGenerator for Sequences {
     fn propose(&mut self, state: &State, seed: u64) -> Option<Proposal> {
         let plan = |workload| {
-            let patterns = Patterns { workload, world: state.world, points: &self.points };
-            patterns.plan(self.family, self.turn, seed)
+            let scripts = Scripts { workload, world: state.world, points: &self.points };
+            scripts.plan(self.family, self.turn, seed)
         };
         let (unexplained, entry) = (state.unexplained(seed), state.ledger.next(self.name));
-        let plan = plan(&unexplained).or_else(|| plan(&state.workload));
+        let plan = match self.family {
+            Family::Outages => outages::plan(state, seed),
+            _ => plan(&unexplained).or_else(|| plan(&state.workload)),
+        };
         self.turn += u64::from(plan.is_some());
-        (plan.is_some() || entry.is_some()).then(|| Proposal::new(patterns::NAME, plan, entry))
+        (plan.is_some() || entry.is_some()).then(|| Proposal::new(self.name, plan, entry))
     }
 
     fn observe(&mut self, state: &mut State, _: &Finished<'_>) {

@@ -11,10 +11,10 @@ use crate::search::listed::ListedFault;
 use crate::search::schedule::Share;
 use crate::search::situation::{self, Data, Load, Moment, Situation, Victim};
 use crate::search::state::State;
-use crate::search::{Scope, actions, limits, patterns};
+use crate::search::{Scope, actions, limits, scripts};
 use crate::workload::Workload;
 use crate::world::WorldKind;
-use chaos_node::Rng;
+use chaos_node::{NodeId, Rng};
 use std::collections::{BTreeMap, BTreeSet};
 
 pub const NAME: &str = "situations";
@@ -69,6 +69,12 @@ fn initial(state: &State) -> Vec<Listed> {
         let tier = if seen.insert((role, moment, load, data)) { single } else { Tier::Pair };
         all.push(Listed { situation, tier });
     }
+    // Nodes that start apart are part of each deployment, so they precede the less common faults.
+    all.sort_by_key(|Listed { situation: Situation { fault, moment, .. }, .. }| match moment {
+        Moment::Any if state.faults[*fault].is_early() => 0,
+        Moment::LoneStart | Moment::FirstBoot => 1,
+        _ => 2,
+    });
     all
 }
 
@@ -86,12 +92,26 @@ fn variations(state: &State, index: usize) -> Vec<Situation> {
         && workload.nodes > 1
         && matches!(form, Fault::Reset(reset) if reset.at.is_none() && !fault.resets_all());
     let may_be_late = fault.is_long && form.silences() && fault.victim != Victim::Own;
+    let (has_peers, has_restart) =
+        (fault.replicas.len() > 1, faults.iter().any(ListedFault::kills_all));
+    let is_main = fault.victim == Victim::Leader && !fault.is_spaced;
+    let leaves_one = is_main && fault.is_long && has_peers;
+    let makes_others_wait =
+        if fault.role > NodeId(1) { is_main && !fault.is_long } else { leaves_one };
+    let target = &workload.target;
+    let forms_cluster =
+        has_peers && !(target.has_roles() || target.has_containers() || target.is_clientless());
+    let is_brief_kill =
+        matches!(form, Fault::Kill(_)) && !fault.is_long && (is_main || fault.kills_all());
     for (moment, applies) in [
         (Moment::Recovery, follows_crash),
         (Moment::Restart, follows_crash),
         (Moment::Handshake, has_stages),
         (Moment::Response, has_stages),
-        (Moment::LateStart, may_be_late && faults.iter().any(ListedFault::kills_all)),
+        (Moment::LateStart, may_be_late && has_restart),
+        (Moment::LoneStart, matches!(form, Fault::Kill(_)) && leaves_one && has_restart),
+        (Moment::FirstBoot, matches!(form, Fault::Pause(_)) && makes_others_wait),
+        (Moment::FirstBoot, is_brief_kill && forms_cluster),
     ] {
         all.extend(applies.then_some(Situation { moment, ..usual }));
     }
@@ -168,7 +188,7 @@ impl PlanGenerator for Situations {
             self.actions.iter().find(|(id, _)| state.ledger.is_pending(**id))
             && (indexes.len() == 1 || first.is_none_or(|first| first.tier != Tier::Sweep))
         {
-            let plan = patterns::actions::plan(state, &state.ledger[*id].name, indexes, seed);
+            let plan = scripts::actions::plan(state, &state.ledger[*id].name, indexes, seed);
             let strategy = if indexes.len() == 1 { SWEEP } else { NAME };
             return Some(Proposal::new(strategy, plan, Some(*id)));
         }

@@ -1,12 +1,12 @@
 //! The passes, and the order in which they run.
 
 mod cluster;
+mod episodes;
 mod evidence;
 mod faults;
 mod machine;
 mod moves;
 mod operations;
-mod patterns;
 mod selection;
 mod steps;
 mod time;
@@ -20,7 +20,7 @@ use crate::plan::{Plan, PlanKind, Size};
 type Pass = (&'static str, fn(&mut Shrinker<'_>));
 
 /// These cut a long run down with few trials, which makes all later ones cheaper.
-const CUT: &[Pass] = &[("patterns", patterns::remove), ("evidence", evidence::isolate)];
+const CUT: &[Pass] = &[("episodes", episodes::remove), ("evidence", evidence::isolate)];
 
 const REMOVE: &[Pass] = &[
     ("span", time::focus),
@@ -126,6 +126,6 @@ fn is_short(plan: &Plan) -> bool {
         PlanKind::Derived => true,
         PlanKind::Timetable => Size::of(plan).is_readable(),
         PlanKind::Written => Size::of(plan).is_readable() && plan.script.len() <= script::SHORT,
-        PlanKind::Patterns => false,
+        PlanKind::Generated => false,
     }
 }

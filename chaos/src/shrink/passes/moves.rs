@@ -1,4 +1,4 @@
-//! Shortens the script of a pattern move by move.
+//! Shortens the script of an episode move by move.
 //!
 //! A move is a fault or a load, with the waits that follow it. Removing single steps would mostly give scripts that make
 //! no sense, in which a fault never ends or a step waits for operations that nobody sends, and each costs a trial.
@@ -9,7 +9,7 @@ use crate::plan::{Plan, PlanKind};
 use std::collections::BTreeSet;
 
 pub(super) fn remove(shrinker: &mut Shrinker<'_>) {
-    if shrinker.plan.kind() == PlanKind::Patterns {
+    if shrinker.plan.kind() == PlanKind::Generated {
         remove_moves(shrinker);
         remove_operations(shrinker);
     }

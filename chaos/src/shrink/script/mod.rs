@@ -48,7 +48,7 @@ const GUESSES: [Guess; 7] = [
 pub(super) fn derive(shrinker: &mut Shrinker<'_>) {
     let run = shrinker.plan.clone();
     if shrinker.is_exact()
-        && matches!(run.kind(), PlanKind::Timetable | PlanKind::Patterns)
+        && matches!(run.kind(), PlanKind::Timetable | PlanKind::Generated)
         && run.template.is_none()
         && !run.has_startup_faults()
         // The `steps` of a workload always follow a write.

@@ -4,7 +4,7 @@ use crate::check::{Status, check, foremost};
 use crate::facts::Recorded;
 use crate::plan::Size;
 use crate::plan::script::ScriptStep;
-use crate::search::simulated_patterns;
+use crate::search::simulated_scripts;
 use crate::shrink::tests::worlds::Booting;
 use crate::shrink::{Deadline, Goal, Interrupt, Trials};
 use crate::workload::{draw, load, steps_of};
@@ -74,14 +74,14 @@ fn the_printed_steps_fail_in_a_workload_until_the_bug_is_fixed() {
     let mutant = "mutant: answer-before-commit";
     let broken = workload(mutant, "faults: [partition: {}]");
     let timetables = derived((0..100).map(|seed| draw::plan(&broken, seed)), 1);
-    let patterns = derived((0..100).filter_map(simulated_patterns(&broken).unwrap()), 1);
+    let generated = derived((0..100).filter_map(simulated_scripts(&broken).unwrap()), 1);
     assert!(
-        timetables.len() >= 2 && patterns.len() >= 2,
+        timetables.len() >= 2 && generated.len() >= 2,
         "{} {}",
         timetables.len(),
-        patterns.len()
+        generated.len()
     );
-    for script in timetables.iter().chain(&patterns) {
+    for script in timetables.iter().chain(&generated) {
         let steps = steps_of(script).join("\n");
         assert!(script.script.len() <= 10, "{steps}");
         assert!(runs_with(Status::Invalid, mutant, &steps) >= 10, "{steps}");
@@ -97,7 +97,7 @@ fn first_of_churn<T>(
     let (targets, broken) = (&crate::test_targets(), workload(mutant, ""));
     let world = &Booting(Simulator { targets, threads: 1, run_timeout: None });
     let trials = Trials { world, targets, stop: &|| false };
-    let found = (0..100).filter_map(simulated_patterns(&broken).unwrap()).find_map(|plan| {
+    let found = (0..100).filter_map(simulated_scripts(&broken).unwrap()).find_map(|plan| {
         let execution = execute(&plan, targets);
         let kind = foremost(&check(&plan, &execution, &Budget::default()))?.kind();
         let (goal, failed) = Goal::new(kind, None).starting_from(&plan, execution, trials);
@@ -163,7 +163,7 @@ fn a_backlog_is_one_step_and_stays_only_if_the_bug_needs_it() {
 fn a_script_is_the_same_on_any_number_of_cpus() {
     let broken = workload("mutant: deposed-leader-read", "");
     let [one, many] = [1, 5]
-        .map(|threads| derived((0..100).filter_map(simulated_patterns(&broken).unwrap()), threads));
+        .map(|threads| derived((0..100).filter_map(simulated_scripts(&broken).unwrap()), threads));
     assert!(!one.is_empty() && one == many);
 }
 

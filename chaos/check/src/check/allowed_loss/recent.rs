@@ -9,7 +9,7 @@ use chaos_checker::linearizable::rollback::{self, Crash, Explained};
 use chaos_client::INITIAL_STATE;
 use chaos_consensus::evidence::At;
 use chaos_node::{Nanos, NodeId, Observation};
-use chaos_plan::faults::{Outage, command, disk, idle, kill, outage, power_cut, refusal, wipe};
+use chaos_plan::faults::{Outage, command, disk, idle, is_sudden_death, outage, refusal};
 use chaos_plan::plan::{AllowedLoss, Plan};
 use chaos_property::{Execution, FaultRecord, Operation, Run, Verdict};
 use chaos_text::text::{bare, shortened};
@@ -108,7 +108,7 @@ fn crashes(plan: &Plan, execution: &Execution, window: Nanos) -> Vec<Crash> {
         // After a signal, a disk error or the user's command, a process may exit at any time.
         let may_exit = outage(fault) == Some(Outage::Killed)
             || ([disk::KIND.name, command::KIND.name].contains(&kind) && fault.effect.is_some());
-        if [kill::KIND.name, power_cut::KIND.name, wipe::KIND.name].contains(&kind) {
+        if is_sudden_death(fault) {
             spans.push((from, from));
         } else if may_exit {
             spans.push((from, fault.ended.unwrap_or(Nanos::MAX).max(from)));

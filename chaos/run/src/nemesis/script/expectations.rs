@@ -37,7 +37,7 @@ impl Script {
                     condition,
                     Condition::Operations(_) | Condition::Writes(_) | Condition::Responding
                 );
-                let is_futile = needs_load && self.has_patterns && self.load.is_over();
+                let is_futile = needs_load && self.is_generated && self.load.is_over();
                 match within(
                     if is_futile { &Nanos::ZERO } else { limit },
                     self.holds(*condition, start),

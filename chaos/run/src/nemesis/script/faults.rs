@@ -37,7 +37,7 @@ impl Script {
                 let one = self.rng.pick(&self.cluster.down()).copied();
                 self.perform(&Act::Start { nodes: Vec::new() }, one.as_slice(), now, nemesis)
             }
-            _ if nemesis.is_cancelled && self.has_patterns => Vec::new(),
+            _ if nemesis.is_cancelled && self.is_generated => Vec::new(),
             _ => {
                 let first = nemesis.faults.len();
                 let orders = self.inject(act, nodes, now, nemesis);

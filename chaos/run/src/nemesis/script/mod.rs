@@ -20,7 +20,7 @@ pub use load::{Ending, Response};
 use super::Nemesis;
 use chaos_network::Sent;
 use chaos_node::{Nanos, NodeId, Observation, Op, Rng};
-use chaos_plan::facts::notes::PATTERN;
+use chaos_plan::facts::notes::EPISODE;
 use chaos_plan::faults::{NodeSpec, Order};
 use chaos_plan::plan::script::{Act, Condition, NodeRef, ScriptStep, Selection};
 use chaos_plan::plan::{Plan, PlannedOperation};
@@ -98,7 +98,7 @@ pub struct Script {
     is_healing: bool,
     /// When it began. The times of the nemesis count from then.
     origin: Nanos,
-    has_patterns: bool,
+    is_generated: bool,
     is_derived_loop: bool,
     has_sends: bool,
     awaits_orders: bool,
@@ -161,7 +161,7 @@ impl Script {
             sent: None,
             counted: None,
             origin: Nanos::ZERO,
-            has_patterns: plan.has_generated_steps(),
+            is_generated: plan.has_generated_steps(),
             is_derived_loop: plan.rounds().is_some(),
             has_sends: plan.script.iter().any(|step| matches!(step.act, Act::Send { .. })),
             awaits_orders: false,
@@ -217,10 +217,10 @@ impl Script {
         now >= self.limit || !self.start.as_ref().is_some_and(waits)
     }
 
-    /// A node stopped by itself. Nothing restarts it, so patterns would wait for it in vain.
+    /// A node stopped by itself. Nothing restarts it, so generated steps would wait for it in vain.
     pub fn stopped(&mut self, node: NodeId) {
         self.cluster.set_up(node, false);
-        if self.has_patterns {
+        if self.is_generated {
             (self.place, self.is_open) = (self.steps.len(), false);
         }
     }
@@ -270,7 +270,7 @@ impl Script {
 
     /// Whether idle clients of the plan may get further operations from it.
     pub fn assigns_operations(&self) -> bool {
-        self.has_patterns || self.has_sends
+        self.is_generated || self.has_sends
     }
 
     /// When it must act next, if nothing happens before.
@@ -435,9 +435,9 @@ impl Script {
                 let operation = PlannedOperation { first, patient, ..operation.clone() };
                 self.load.send(operation, nodes, now..now + *within);
             }
-            Act::Pattern { name } => {
+            Act::Episode { name } => {
                 wishes.push(Wish::Note(Observation::Note {
-                    topic: PATTERN.to_owned(),
+                    topic: EPISODE.to_owned(),
                     text: name.clone(),
                 }));
             }
@@ -458,7 +458,7 @@ impl Script {
     /// Whether it ends at a `send` that no node serves. A derived script goes on, because a fix may refuse it during
     /// a fault. But a loop must leave an outage without faults to the check of the recovery.
     fn requires_service(&self) -> bool {
-        !self.has_patterns || (self.is_derived_loop && self.held.is_empty())
+        !self.is_generated || (self.is_derived_loop && self.held.is_empty())
     }
 
     fn leave(&mut self, act: &Act) {

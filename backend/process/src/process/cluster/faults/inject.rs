@@ -181,6 +181,11 @@ impl Faults {
                     .break_dns(context, fault, id, failure)
                     .map_err(|error| format!("cannot inject `dns` on {id}: {error}"))?;
             }
+            Trouble::NoName => {
+                nodes
+                    .remove_names(context, fault, id)
+                    .map_err(|error| format!("cannot remove the names of {id}: {error}"))?;
+            }
             Trouble::PowerCut
             | Trouble::Terminate
             | Trouble::Command

@@ -26,7 +26,6 @@ impl Nodes {
         Ok(())
     }
 
-    /// It has no effect on a node that knows no names, or that has a name server of its own.
     pub fn break_dns(
         &mut self,
         context: &Context,
@@ -34,6 +33,24 @@ impl Nodes {
         id: NodeId,
         failure: DnsFailure,
     ) -> io::Result<()> {
+        self.name_server(context, id)?.map_or(Ok(()), |server| server.inject(fault, failure))
+    }
+
+    /// Keeps all other nodes from resolving the names of the victim.
+    pub fn remove_names(
+        &mut self,
+        context: &Context,
+        fault: usize,
+        victim: NodeId,
+    ) -> io::Result<()> {
+        for id in context.site.spec.node_ids().filter(|id| *id != victim) {
+            self.name_server(context, id)?.map_or(Ok(()), |server| server.remove(fault, victim))?;
+        }
+        Ok(())
+    }
+
+    /// Starts it if need be. None for a node that knows no names, or that has a name server of its own.
+    fn name_server(&mut self, context: &Context, id: NodeId) -> io::Result<Option<&NameServer>> {
         let hosts = context.site.arena.hosts(id).filter(|_| !context.launcher.is_container(id));
         if hosts.is_some() && self[id].name_server.is_none() && !self[id].serves_dns {
             match self.start_name_server(context, id, hosts) {
@@ -41,7 +58,7 @@ impl Nodes {
                 started => started?,
             }
         }
-        self[id].name_server.iter().try_for_each(|server| server.inject(fault, failure))
+        Ok(self[id].name_server.as_ref())
     }
 
     pub fn repair_dns(&self, fault: usize) -> io::Result<()> {

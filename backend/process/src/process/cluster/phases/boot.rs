@@ -5,7 +5,6 @@ use super::probe::{ProbeWrites, Prober, Served};
 use super::transport::Transport;
 use super::{setup, slow_start, startup, suite, suspects, template};
 use crate::process::Arena;
-use crate::process::cluster::context::TICK;
 use crate::process::cluster::nodes::{Disk, Node};
 use crate::process::cluster::state::Cluster;
 use crate::process::launcher::{ClientFailures, Group, Launcher, Site, Symptoms};
@@ -85,8 +84,7 @@ async fn start_all(cluster: &mut Cluster) -> Result<Option<Served>, String> {
         start(cluster, &group.nodes).await?;
         if groups.peek().is_none() && !site.spec.faults.is_empty() {
             boot_faults::inject_all(cluster).await?;
-            since =
-                cluster.faults.startup().iter().filter_map(|it| it.ended).max().unwrap_or(since);
+            since = since.max(boot_faults::end(cluster));
         }
         match await_ready(cluster, &group, since).await {
             Ok(()) if group.is_joined => {
@@ -110,7 +108,14 @@ async fn start_all(cluster: &mut Cluster) -> Result<Option<Served>, String> {
         };
     }
     // Each step has its own time limit, because services state how long they take.
-    startup::start(cluster).await.inspect_err(|_| suspects::report(cluster))?;
+    match startup::start(cluster).await {
+        Err(_) if is_disturbed(cluster) && cluster.has_crashed() => return Ok(None),
+        Err(reason) if is_disturbed(cluster) => {
+            suspects::report(cluster);
+            return Err(format!("after a pause in the first boot, {reason}"));
+        }
+        started => started.inspect_err(|_| suspects::report(cluster))?,
+    }
     set_up(cluster).await?;
     template::await_setup(cluster, cluster.now()).await?;
     startup::settle(cluster).await?;
@@ -132,11 +137,9 @@ async fn set_up(cluster: &mut Cluster) -> Result<Nanos, String> {
     };
     let serving = usize::from(site.spec.sessions.nodes);
     let all_listen = |cluster: &Cluster| !cluster.nodes.iter().take(serving).any(is_silent);
-    while !all_listen(cluster) && cluster.now() < deadline {
+    if !slow_start::wait(cluster, deadline, all_listen).await? {
         template::exited_early(cluster).map_or(Ok(()), Err)?;
-        cluster.until(sleep(TICK.into()), |_| false).await?;
     }
-    slow_start::wait(cluster, all_listen).await?;
     setup::run(cluster, server).await.inspect_err(|_| suspects::report(cluster))?;
     if let Some(command) = server.suite() {
         suite::record(cluster, &command).await.inspect_err(|_| suspects::report(cluster))?;
@@ -221,12 +224,7 @@ async fn first_leader(cluster: &mut Cluster) -> Result<Result<(), String>, Strin
     if !server.is_election() && !server.reports_step_downs() {
         return Ok(Ok(()));
     }
-    let is_decided = |cluster: &Cluster| {
-        cluster.has_crashed()
-            || cluster.nodes.election.as_ref().is_none_or(|it| it.observer.has_leader())
-    };
-    cluster.until(sleep(server.patience.into()), is_decided).await?;
-    slow_start::wait(cluster, is_decided).await?;
+    slow_start::wait(cluster, cluster.now() + server.patience, has_leader).await?;
     Ok(match &cluster.nodes.election {
         Some(election) if !election.observer.has_leader() => {
             let why = election.observer.wrong_names().or(election.last_status.clone());
@@ -235,6 +233,11 @@ async fn first_leader(cluster: &mut Cluster) -> Result<Result<(), String>, Strin
         }
         _ => Ok(()),
     })
+}
+
+/// True also if the nodes have no election.
+fn has_leader(cluster: &Cluster) -> bool {
+    cluster.nodes.election.as_ref().is_none_or(|election| election.observer.has_leader())
 }
 
 /// Watches a client program during the probe. Its exits count once all nodes listen, since it may need their files.
@@ -289,7 +292,7 @@ async fn await_ready(cluster: &mut Cluster, group: &Group, since: Nanos) -> Resu
     let is_decided =
         |cluster: &Cluster| late(cluster).is_none() || cluster.nodes.iter().any(exited_early);
     cluster.until(sleep(time.into()), is_decided).await?;
-    slow_start::wait(cluster, is_decided).await?;
+    slow_start::wait(cluster, Nanos::ZERO, is_decided).await?;
     let early = cluster.nodes.iter().find(|node| exited_early(node));
     if let Some((node, crash)) = early.and_then(|node| Some((node.id, node.crashed()?))) {
         let words = crash.telling_line().unwrap_or("it printed nothing");
@@ -307,14 +310,10 @@ async fn await_service(cluster: &mut Cluster, group: &Group) -> Result<(), Strin
     // Without its setup, no read may work.
     let can_read = !server.client.is_none() && server.setup.is_empty();
     let is_up = |cluster: &Cluster| {
-        let has_leader =
-            cluster.nodes.election.as_ref().is_none_or(|election| election.observer.has_leader());
-        (group.announces || template::listens(&cluster.nodes[last])) && (can_read || has_leader)
+        (group.announces || template::listens(&cluster.nodes[last]))
+            && (can_read || has_leader(cluster))
     };
-    cluster
-        .until(sleep(server.patience.into()), |cluster| cluster.has_crashed() || is_up(cluster))
-        .await?;
-    slow_start::wait(cluster, is_up).await?;
+    slow_start::wait(cluster, began + server.patience, is_up).await?;
     let began = if cluster.now() > began + server.patience { cluster.now() } else { began };
     let mut served = Err(format!("{last} does not listen, or no node leads"));
     if is_up(cluster) && can_read {

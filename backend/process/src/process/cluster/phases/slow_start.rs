@@ -4,23 +4,29 @@
 
 use super::boot_faults::is_disturbed;
 use super::template::{listening, listens};
+use crate::process::cluster::context::TICK;
 use crate::process::cluster::nodes::Node;
 use crate::process::cluster::state::Cluster;
 use chaos_network::Endpoint;
-use chaos_node::NodeId;
+use chaos_node::{Nanos, NodeId};
 use chaos_plan::plan::Overtime;
 use chaos_plan::quantities::span;
 use chaos_run::driver::Pace;
 use tokio::time::sleep;
 
-/// Follows a wait that has timed out, and lasts until `patience` after the last node began to listen. Returns `is_done`.
+/// Waits for a step of the boot until a deadline, or until a node crashes. In virtual time the wait then goes on, until
+/// `patience` after the last node began to listen. Returns `is_done`.
 pub(super) async fn wait(
     cluster: &mut Cluster,
+    deadline: Nanos,
     is_done: impl Fn(&Cluster) -> bool,
 ) -> Result<bool, String> {
+    let is_over = |cluster: &Cluster| cluster.has_crashed() || is_done(cluster);
+    while !is_over(cluster) && cluster.now() < deadline {
+        cluster.until(sleep(TICK.into()), |_| false).await?;
+    }
     let timeout = cluster.context.launcher.software().habits().boot_timeout;
     let mut deadline = cluster.now() + timeout;
-    let is_over = |cluster: &Cluster| cluster.has_crashed() || is_done(cluster);
     while may_continue(cluster) && !is_over(cluster) && cluster.now() < deadline {
         if silent_node(cluster).is_some() {
             deadline = cluster.now() + timeout;
@@ -35,8 +41,8 @@ pub(super) async fn has_new_listener(
     cluster: &mut Cluster,
     known: &mut usize,
 ) -> Result<bool, String> {
-    let has_more =
-        may_continue(cluster) && wait(cluster, |cluster| listening(cluster) > *known).await?;
+    let has_more = may_continue(cluster)
+        && wait(cluster, Nanos::ZERO, |cluster| listening(cluster) > *known).await?;
     if has_more {
         *known = listening(cluster);
     }
@@ -44,10 +50,12 @@ pub(super) async fn has_new_listener(
 }
 
 /// A boot that a fault has hit continues as a run, which has its own overtime.
-pub(super) fn may_continue(cluster: &Cluster) -> bool {
-    cluster.context.site.world.is_deterministic()
-        && cluster.now() < Overtime::LIMIT
-        && !is_disturbed(cluster)
+fn may_continue(cluster: &Cluster) -> bool {
+    has_time(cluster) && !is_disturbed(cluster)
+}
+
+pub(super) fn has_time(cluster: &Cluster) -> bool {
+    cluster.context.site.world.is_deterministic() && cluster.now() < Overtime::LIMIT
 }
 
 /// The end of a sentence about a boot of the user's server that has timed out.

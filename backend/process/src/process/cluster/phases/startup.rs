@@ -1,6 +1,6 @@
 //! Starts services in the order of their dependencies, and records their baseline once they have settled.
 
-use super::slow_start;
+use super::{boot_faults, slow_start};
 use crate::container::{Check, Condition};
 use crate::process::cluster::nodes::{Node, STEADY};
 use crate::process::cluster::services::inspect::{
@@ -20,7 +20,12 @@ const HOPELESS: (u32, Nanos) = (6, Nanos::from_secs(20));
 
 /// Starts all nodes, and waits until they are healthy. The error says why nothing can be tested.
 pub(super) async fn start(cluster: &mut Cluster) -> Result<(), String> {
+    let mut has_faults = !cluster.context.site.spec.faults.is_empty();
     while !start_more(cluster)? {
+        if has_faults && cluster.nodes.iter().all(|node| node.starts() > 0) {
+            has_faults = false;
+            boot_faults::inject_all(cluster).await?;
+        }
         cluster.until(sleep(POLL.into()), |_| false).await?;
     }
     Ok(())
@@ -89,10 +94,11 @@ fn start_more(cluster: &mut Cluster) -> Result<bool, String> {
             service(node).baseline.ports.is_empty() || now <= service(node).changed + allowed;
         if loops && now > HOPELESS.1 {
             return Err(format!("{} did not start: {why}", node.id));
-        } else if now > service(node).first_started + allowed + cluster.context.site.spec.observe
-            && !(is_starting
-                && !service(node).lifecycle.is_job
-                && slow_start::may_continue(cluster))
+        } else if now
+            > service(node).first_started.max(boot_faults::end(cluster))
+                + allowed
+                + cluster.context.site.spec.observe
+            && !(is_starting && !service(node).lifecycle.is_job && slow_start::has_time(cluster))
         {
             return Err(format!(
                 "{} was not healthy within {allowed}: {why}; if it needs longer, raise `patience`",

@@ -2,7 +2,6 @@
 
 use super::slow_start;
 use crate::process::cluster::commands::Finished;
-use crate::process::cluster::context::TICK;
 use crate::process::cluster::nodes::Node;
 use crate::process::cluster::state::Cluster;
 use crate::process::sockets::listeners;
@@ -12,7 +11,6 @@ use chaos_plan::plan::Plan;
 use chaos_plan::plan::template::{CommandKind, TestCommand};
 use std::collections::BTreeMap;
 use std::future::pending;
-use tokio::time::sleep;
 
 /// How long a cluster without templates may take for a `setup_complete`, which may never come.
 const OPTIONAL_SETUP: Nanos = Nanos::from_secs(15);
@@ -45,22 +43,15 @@ pub(super) async fn await_setup(cluster: &mut Cluster, since: Nanos) -> Result<(
         cluster.context.assertions.is_set_up()
             || (is_local && listening(cluster) == cluster.nodes.len())
     };
-    while !is_set_up(cluster) {
-        if let Some(reason) = exited_early(cluster) {
-            return Err(reason);
-        } else if cluster.now() > deadline && is_required {
-            if slow_start::wait(cluster, is_set_up).await? {
-                break;
-            }
-            return Err(format!(
-                "no node sent `setup_complete` within {timeout}: raise `patience`, or name a log line in `ready`"
-            ));
-        } else if cluster.now() > deadline {
-            break;
-        }
-        cluster.until(sleep(TICK.into()), |_| false).await?;
+    if !is_required {
+        let is_over = |cluster: &Cluster| is_set_up(cluster) || cluster.now() > deadline;
+        slow_start::wait(cluster, Nanos::MAX, is_over).await?;
+    } else if !slow_start::wait(cluster, deadline, is_set_up).await? && !cluster.has_crashed() {
+        return Err(format!(
+            "no node sent `setup_complete` within {timeout}: raise `patience`, or name a log line in `ready`"
+        ));
     }
-    Ok(())
+    exited_early(cluster).filter(|_| !is_set_up(cluster)).map_or(Ok(()), Err)
 }
 
 /// The reason to end the boot, if a node has exited.

@@ -1,4 +1,4 @@
-//! The name server of one node, and the fault `dns`.
+//! The name server of one node, and the faults `dns` and `vanish`.
 //!
 //! A container asks it at 127.0.0.11 by UDP or TCP, as under Docker.
 //! Other nodes resolve each other through `/etc/hosts`. For them
@@ -113,9 +113,15 @@ impl NameServer {
         self.write_hosts()
     }
 
+    pub(super) fn remove(&self, fault: usize, node: NodeId) -> io::Result<()> {
+        lock(&self.state).zone.removed.push((fault, node));
+        self.write_hosts()
+    }
+
     pub(super) fn lift(&self, fault: usize) -> io::Result<()> {
         let mut state = lock(&self.state);
-        if state.faults.extract_if(.., |(own, _)| *own == fault).count() == 0 {
+        let restored = state.zone.removed.extract_if(.., |(own, _)| *own == fault).count();
+        if restored + state.faults.extract_if(.., |(own, _)| *own == fault).count() == 0 {
             return Ok(());
         }
         std::mem::take(&mut state.waiting)
@@ -163,7 +169,10 @@ impl NameServer {
 
     fn write_hosts(&self) -> io::Result<()> {
         let state = lock(&self.state);
-        let is_hidden = |address| !state.faults.is_empty() && state.zone.is_other(address);
+        let is_hidden = |address| {
+            (!state.faults.is_empty() && state.zone.is_other(address))
+                || state.zone.is_removed(address)
+        };
         self.hosts.iter().try_for_each(|path| hosts::hide(path, is_hidden))
     }
 }

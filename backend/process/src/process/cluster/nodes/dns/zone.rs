@@ -30,6 +30,8 @@ pub(in crate::process::cluster) struct Zone {
     turn: usize,
     /// The nodes whose names vanish while they are stopped.
     pub(in crate::process::cluster) ephemeral: BTreeMap<NodeId, Stopped>,
+    /// The nodes whose names a fault has removed, each with that fault.
+    pub(super) removed: Vec<(usize, NodeId)>,
 }
 
 impl Zone {
@@ -39,7 +41,8 @@ impl Zone {
         addresses: Vec<Ipv4Addr>,
         ttl: u32,
     ) -> Zone {
-        Zone { own, names, addresses, ttl, turn: own.0.into(), ephemeral: BTreeMap::new() }
+        let (ephemeral, removed) = Default::default();
+        Zone { own, names, addresses, ttl, turn: own.0.into(), ephemeral, removed }
     }
 
     pub(super) fn renumber(&mut self, node: NodeId, address: Ipv4Addr) {
@@ -55,6 +58,11 @@ impl Zone {
 
     pub(super) fn is_stopped(&self, node: NodeId) -> bool {
         self.ephemeral.get(&node).is_some_and(|it| it.0.load(Ordering::Relaxed))
+            || self.is_removed(self.address(node))
+    }
+
+    pub(super) fn is_removed(&self, address: Ipv4Addr) -> bool {
+        self.removed.iter().any(|(_, node)| self.address(*node) == address)
     }
 
     /// The nodes that a query asks for, if all of them are stopped.

@@ -47,7 +47,7 @@ pub(in crate::search) fn plan(state: &State, episodes: &[Episode], seed: u64) ->
     workload.max_value_size.get_or_insert(state.value_size.unwrap_or(0).min(match (data, load) {
         (Data::Long, Load::Saturated) => padding::MAX_SIZE / 32,
         (Data::Long, Load::Usual) if episodes.len() > 1 => padding::MAX_SIZE / 4,
-        (Data::Long, _) => padding::MAX_SIZE,
+        (Data::Long | Data::Megabytes(_), _) => padding::MAX_SIZE,
         (Data::Writes(_), _) => padding::MAX_SIZE / 500,
         _ => 0,
     }));
@@ -113,7 +113,7 @@ impl<'a> Run<'a> {
             && episode.victim != Victim::Own
             && let Some(outage) = self.builder.faults.silence()
         {
-            self.builder.push(Act::Pattern { name: episode.name.clone() });
+            self.builder.push(Act::Episode { name: episode.name.clone() });
             replicas::needs(&mut self.builder, &outage, VICTIM);
         }
     }
@@ -129,6 +129,10 @@ impl<'a> Run<'a> {
             Data::Writes(count) => {
                 let writes = self.writes(count);
                 self.builder.work(writes, at);
+            }
+            Data::Megabytes(count) => {
+                let size = self.builder.workload.max_value_size.unwrap_or(0);
+                self.store(Data::Writes(padding::values_for(count, size).unwrap_or(0)), at);
             }
             // Only a write that no later one replaces shows whether the store has flushed by itself.
             Data::Aged(time) if self.load == Load::Idle => {
@@ -149,7 +153,8 @@ impl<'a> Run<'a> {
         let (data, is_disk) = (std::mem::take(&mut self.data), is_disk_error(&episode.fault));
         // A follower misses the writes, so that it needs a snapshot. A full disk has to refuse some.
         let may_lag = episode.victim == Victim::Follower && self.builder.faults.spare() > 0;
-        let writes_meanwhile = matches!(data, Data::Writes(_)) && (may_lag || is_disk);
+        let writes_meanwhile =
+            matches!(data, Data::Writes(_) | Data::Megabytes(_)) && (may_lag || is_disk);
         if !writes_meanwhile {
             self.store(data, all());
         }

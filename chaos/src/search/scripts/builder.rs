@@ -1,4 +1,4 @@
-//! The steps of which patterns consist.
+//! The steps of which episodes consist.
 
 use super::faults::Faults;
 use crate::faults::ladder;
@@ -11,7 +11,7 @@ use crate::world::WorldKind;
 use chaos_node::{Nanos, NodeId, Operation, Rng, Value};
 use std::collections::BTreeSet;
 
-/// How long a pattern waits for a reaction, unless the system has longer timeouts.
+/// How long an episode waits for a reaction, unless the system has longer timeouts.
 const REACTION: Nanos = Nanos::from_secs(30);
 /// The same in real time, for a server that does not report leaders, and so may have no failover at all.
 const BRIEF_REACTION: Nanos = Nanos::from_secs(9);
@@ -19,7 +19,7 @@ const BRIEF_REACTION: Nanos = Nanos::from_secs(9);
 const LONGEST: Nanos = Nanos::from_secs(20 * 60);
 /// The least time between two probes. It grows to a sixth of the wait.
 const PROBE: Nanos = Nanos::from_millis(30);
-/// The name of a fault that accompanies a pattern. It ends in time, because it may keep the system from reacting.
+/// The name of a fault that accompanies an episode. It ends in time, because it may keep the system from reacting.
 const MILD: &str = "mild";
 const MILD_LASTS: Nanos = Nanos::from_secs(4);
 
@@ -44,13 +44,13 @@ pub(super) struct Builder<'a> {
     pub(super) workload: &'a Workload,
     pub(super) faults: Faults,
     pub(super) rng: Rng,
-    /// Whether the next pattern begins at once, before the system has recovered.
+    /// Whether the next episode begins at once, before the system has recovered.
     pub(super) is_hurried: bool,
     generator: Generator<'a>,
     /// All operations if none only reads, as with transactions.
     reads: Mix,
     writes: Mix,
-    /// The mean time between two operations of this pattern.
+    /// The mean time between two operations of this episode.
     every: Nanos,
     pub(super) reaction: Nanos,
     pub(super) reports_leaders: bool,
@@ -102,11 +102,11 @@ impl<'a> Builder<'a> {
         })
     }
 
-    /// Begins the pattern with this index. Only responses limit the rate, unless the workload states one.
-    pub(super) fn mark(&mut self, name: &str, index: u64, patterns: u64) {
+    /// Begins the episode with this index. Only responses limit the rate, unless the workload states one.
+    pub(super) fn mark(&mut self, name: &str, index: u64, episodes: u64) {
         self.end_mild_fault();
-        self.push(Act::Pattern { name: name.to_owned() });
-        self.generator.advance(Nanos(index), Nanos(patterns));
+        self.push(Act::Episode { name: name.to_owned() });
+        self.generator.advance(Nanos(index), Nanos(episodes));
         if self.steps.len() == 1 && self.needs_ordinary_load() {
             let operations = self.mixed(self.workload.duration.0 / self.every.0.max(1));
             self.work(operations, all());
@@ -126,9 +126,9 @@ impl<'a> Builder<'a> {
                 .any(|check| !check.is_built_in() || *check == Property::ONE_LEADER)
     }
 
-    /// Begins a pattern at a sampled rate, and waits until operations are under way.
-    pub(super) fn begin(&mut self, name: &str, index: u64, patterns: u64) {
-        self.mark(name, index, patterns);
+    /// Begins an episode at a sampled rate, and waits until operations are under way.
+    pub(super) fn begin(&mut self, name: &str, index: u64, episodes: u64) {
+        self.mark(name, index, episodes);
         // Then only the responses limit the rate.
         let is_saturated = self.workload.has_default_rate && self.one_in(3);
         self.every = if is_saturated { Nanos::ZERO } else { self.workload.every };
@@ -178,7 +178,7 @@ impl<'a> Builder<'a> {
 
     /// Makes the times of the last step count in failovers.
     pub(super) fn scale_last(&mut self) {
-        self.steps.last_mut().expect("a pattern has begun").scaled = true;
+        self.steps.last_mut().expect("an episode has begun").scaled = true;
     }
 
     pub(super) fn one_in(&mut self, count: u64) -> bool {

@@ -1,11 +1,11 @@
-//! Patterns: sequences of faults that wait for the system's reaction.
+//! The scripts that generators write. They wait for the reactions of the system.
 //!
 //! A timetable cannot know how long a failover or a restart takes, so it mostly ends a fault too early, or overwrites
-//! the damage before anybody reads it. A pattern is a piece of a [script](crate::plan::script). [`churn`] and
-//! [`crash_loop`] have runs of their own. Other runs take the patterns of [`DECK`] in turn.
-//! Each repeats its own a few times, and ends with another.
+//! the damage before anybody reads it. A [script](crate::plan::script) consists of *episodes*, each of which ends its own
+//! faults. [`churn`], [`crash_loop`] and [`outages`] have runs of their own. A run of *fault sequences* takes the next one of
+//! [`DECK`], repeats it a few times, and ends with another.
 //!
-//! A pattern demands nothing. If a reaction does not come, the script ends, and the run is checked like any other.
+//! These scripts demand nothing. If a reaction does not come, the script ends, and the run is checked like any other.
 
 pub(super) mod actions;
 mod builder;
@@ -15,6 +15,7 @@ mod crashes;
 mod elections;
 pub(super) mod episodes;
 mod faults;
+pub(super) mod outages;
 mod replicas;
 #[cfg(test)]
 mod tests;
@@ -27,14 +28,15 @@ use builder::Builder;
 use chaos_node::{NodeId, Rng};
 use faults::Faults;
 
-pub(super) const NAME: &str = "patterns";
+/// The random stream of these scripts. Seeds that `chaos-regressions.txt` has saved depend on its name.
+const STREAM: &str = "patterns";
 
 /// Operations wait at deposed leaders, and each occupies a client.
 const CHURN_CLIENTS: u16 = 12;
 
 const COLD_KEYS: [u16; 3] = [20, 40, 60];
 
-pub(super) const DECK: [&Pattern; 5] = [
+pub(super) const DECK: [&Sequence; 5] = [
     &replicas::FAILOVER,
     &crashes::AFTER_ACKNOWLEDGEMENT,
     &replicas::CATCH_UP,
@@ -42,7 +44,7 @@ pub(super) const DECK: [&Pattern; 5] = [
     &crashes::DURING_RECOVERY,
 ];
 
-pub(super) struct Pattern {
+pub(super) struct Sequence {
     name: &'static str,
     /// How often a run repeats it. Those that restart no node are cheap.
     rounds: u64,
@@ -55,11 +57,13 @@ pub(super) struct Pattern {
 pub(super) enum Family {
     Churn,
     CrashLoop,
-    /// The other patterns, in turn.
+    /// The other sequences, in turn.
     Deck,
+    /// These come from the faults of the list: see [`outages`].
+    Outages,
 }
 
-pub(super) struct Patterns<'a> {
+pub(super) struct Scripts<'a> {
     pub workload: &'a Workload,
     pub world: WorldKind,
     /// For crash loops: classes of points on files, each with its role and its count.
@@ -91,7 +95,7 @@ pub(super) fn reports_leaders(workload: &Workload) -> bool {
     }
 }
 
-/// The faults for one role that suits these patterns. Each node is equally likely to be among their victims.
+/// The faults for one role that suits these sequences. Each node is equally likely to be among their victims.
 fn sample(workload: &Workload, world: WorldKind, family: Family, rng: &mut Rng) -> Option<Faults> {
     let mut nodes: Vec<NodeId> = (1..=workload.nodes).map(NodeId).collect();
     rng.shuffle(&mut nodes);
@@ -116,23 +120,24 @@ fn has_cold_keys(workload: &Workload) -> bool {
     (workload.cold_write().is_some() || workload.may_move_on()) && !workload.target.is_clientless()
 }
 
-fn possible(faults: &Faults) -> Vec<&'static Pattern> {
-    DECK.into_iter().filter(|pattern| (pattern.is_possible)(faults)).collect()
+fn possible(faults: &Faults) -> Vec<&'static Sequence> {
+    DECK.into_iter().filter(|sequence| (sequence.is_possible)(faults)).collect()
 }
 
-/// The plans with patterns for the simulator by their seeds, outside a campaign.
+/// The plans with sequences for the simulator by their seeds, outside a campaign.
 pub(crate) fn simulated(workload: &Workload) -> Option<impl Fn(u64) -> Option<Plan>> {
     Family::Deck.applies(workload, WorldKind::Sim).then_some(move |seed: u64| {
-        let patterns = Patterns { workload, world: WorldKind::Sim, points: &[] };
+        let sequences = Scripts { workload, world: WorldKind::Sim, points: &[] };
         let family = if seed.is_multiple_of(2) { Family::Churn } else { Family::Deck };
-        patterns.plan(family, seed / 2, seed)
+        sequences.plan(family, seed / 2, seed)
     })
 }
 
-impl Patterns<'_> {
+impl Scripts<'_> {
     /// `turn` counts the earlier runs of this family.
     pub(super) fn plan(&self, family: Family, turn: u64, seed: u64) -> Option<Plan> {
-        let (mut workload, rng) = (draw::choose(self.workload, seed), &mut Rng::stream(seed, NAME));
+        let (mut workload, rng) =
+            (draw::choose(self.workload, seed), &mut Rng::stream(seed, STREAM));
         if has_cold_keys(&workload) {
             workload.cold_keys = *rng.pick(&COLD_KEYS)?;
         }
@@ -140,6 +145,7 @@ impl Patterns<'_> {
             Family::Churn => self.churn(workload.clone(), turn, seed, rng),
             Family::CrashLoop => return self.crash_loop(&workload, turn, seed, rng),
             Family::Deck => return self.deck(&workload, turn, seed, rng),
+            Family::Outages => return None,
         };
         if own.is_some() || workload.target.is_clientless() {
             return own;
@@ -147,7 +153,7 @@ impl Patterns<'_> {
         self.deck(&workload, turn + 1, seed, rng)
     }
 
-    /// The first runs are short, so that a slow system soon gets other patterns. So are those in which waiting takes time.
+    /// The first runs are short, so that a slow system soon gets other sequences. So are those in which waiting takes time.
     fn episodes(&self, turn: u64) -> u64 {
         if self.world.is_deterministic() { (turn + 2).min(4) } else { (turn + 1).min(2) }
     }
@@ -180,7 +186,7 @@ impl Patterns<'_> {
         Some(builder.finish(seed))
     }
 
-    /// Repeats a pattern, and ends with another.
+    /// Repeats a sequence, and ends with another.
     fn deck(&self, workload: &Workload, turn: u64, seed: u64, rng: &mut Rng) -> Option<Plan> {
         let mut faults = sample(workload, self.world, Family::Deck, rng)?;
         let deck = possible(&faults);
@@ -188,25 +194,25 @@ impl Patterns<'_> {
         if turn < deck.len() as u64 {
             // A restart may cost more than all else in a run, and a short campaign should get far.
             faults.has_restarts = false;
-            // Only a power cut can lose what was just written, so this pattern has it first.
+            // Only a power cut can lose what was just written, so this sequence has it first.
             if own.name == crashes::AFTER_ACKNOWLEDGEMENT.name {
                 faults.prefer_power_cut();
             }
         }
         let mut builder = Builder::new(workload, self.world, faults, seed)?;
-        let mut patterns = vec![own; own.rounds as usize];
+        let mut sequences = vec![own; own.rounds as usize];
         let is_failover = own.name == replicas::FAILOVER.name;
         if is_failover {
             // This one hands the lead back.
-            patterns.insert(2, &replicas::CATCH_UP);
+            sequences.insert(2, &replicas::CATCH_UP);
         }
-        patterns.push(rng.pick(&possible(&builder.faults))?);
+        sequences.push(rng.pick(&possible(&builder.faults))?);
         if own.name == replicas::CATCH_UP.name || (is_failover && turn > 0 && rng.below(2) == 0) {
             replicas::prepare_drill(&mut builder);
         }
-        for (index, pattern) in (0..).zip(&patterns) {
-            builder.begin(pattern.name, index, patterns.len() as u64);
-            (pattern.build)(&mut builder);
+        for (index, sequence) in (0..).zip(&sequences) {
+            builder.begin(sequence.name, index, sequences.len() as u64);
+            (sequence.build)(&mut builder);
         }
         Some(builder.finish(seed))
     }

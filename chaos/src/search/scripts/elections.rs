@@ -19,8 +19,12 @@ pub(super) fn build(builder: &mut Builder<'_>, world: WorldKind, turn: u64) {
     // A later failover may repair the damage of an earlier one, so some runs have only one.
     let rounds = 1 + turn % 3;
     for round in 0..rounds {
-        let pause = builder.faults.pause().filter(|_| turn.is_multiple_of(2));
-        let Some(outage) = pause.or_else(|| builder.faults.outage(&mut builder.rng)) else {
+        let preferred = match turn % 4 {
+            0 | 2 => builder.faults.pause(),
+            1 => builder.faults.vanish.clone(),
+            _ => None,
+        };
+        let Some(outage) = preferred.or_else(|| builder.faults.outage(&mut builder.rng)) else {
             return;
         };
         builder.mark("failover", round, rounds);

@@ -1,18 +1,20 @@
-//! The faults of one run with patterns, by the purpose that they serve.
+//! The faults of one run with sequences, by the purpose that they serve.
 //!
 //! A run has one kind of crash (swarm testing). So a system that fails after every power cut still has runs
 //! that show its other bugs.
 
 use crate::faults::disk::DiskTrouble::{Broken, Full, Slow, Unreadable};
+use crate::faults::vanish::Vanish;
 use crate::faults::{Fault, NodeSpec};
 use crate::search::allowed;
+use crate::search::listed::may_vanish;
 use crate::workload::Workload;
 use crate::workload::draw::weighted;
 use crate::world::{Storage, WorldKind};
 use chaos_node::{NodeId, Rng};
 
 pub(super) struct Faults {
-    /// The nodes that patterns aim at: all, or those of one role.
+    /// The nodes that sequences aim at: all, or those of one role.
     pub(super) replicas: Vec<NodeId>,
     /// All that may hit any one of them, and all that may hit all nodes at once.
     of_any: Vec<Fault>,
@@ -22,6 +24,8 @@ pub(super) struct Faults {
     /// Whether outages may be crashes. A node that keeps running costs no restart, and still believes that it leads.
     pub(super) has_restarts: bool,
     pub(super) disk_errors: Vec<Fault>,
+    /// It takes the place of some kills that last until the peers have reacted.
+    pub(super) vanish: Option<Fault>,
     /// Those that widen windows without taking a node down. They have their own victims.
     pub(super) mild: Vec<Fault>,
 }
@@ -68,7 +72,8 @@ impl Faults {
         let mut disk_errors: Vec<_> =
             of_any.iter().filter(|it| is_disk_error(it)).cloned().collect();
         rng.shuffle(&mut disk_errors);
-        Faults { replicas: nodes, of_any, of_all, crash, has_restarts, disk_errors, mild }
+        let vanish = may_vanish(workload, first).then(|| Vanish { victims: NodeSpec::One }.into());
+        Faults { vanish, replicas: nodes, of_any, of_all, crash, has_restarts, disk_errors, mild }
     }
 
     pub(super) fn prefer_power_cut(&mut self) {
@@ -83,7 +88,12 @@ impl Faults {
             return None;
         }
         let preferred = self.of_any.iter().filter(|it| self.has_restarts || !it.kills());
-        pick(preferred, as_outage, rng).or_else(|| pick(self.of_any.iter(), as_outage, rng))
+        let outage =
+            pick(preferred, as_outage, rng).or_else(|| pick(self.of_any.iter(), as_outage, rng));
+        match (&outage, &self.vanish) {
+            (Some(Fault::Kill(_)), Some(vanish)) if rng.below(2) == 0 => Some(vanish.clone()),
+            _ => outage,
+        }
     }
 
     pub(super) fn isolation(&self) -> Option<Fault> {

@@ -1,6 +1,6 @@
-//! The patterns in which some replicas must do without another.
+//! The sequences in which some replicas must do without another.
 
-use super::Pattern;
+use super::Sequence;
 use super::builder::{Builder, LEADER, ONE, all, leader, only};
 use super::faults::Faults;
 use crate::faults::{Fault, NodeSpec};
@@ -13,12 +13,12 @@ const BEHIND: &str = "behind";
 const SECOND: &str = "second";
 
 /// The leader is silent until it is replaced, and then gets reads and writes.
-pub(super) const FAILOVER: Pattern =
-    Pattern { name: "failover", rounds: 5, is_possible: Faults::has_outage, build: failover };
+pub(super) const FAILOVER: Sequence =
+    Sequence { name: "failover", rounds: 5, is_possible: Faults::has_outage, build: failover };
 
 /// A replica falls behind, returns, and is then part of the only majority.
-pub(super) const CATCH_UP: Pattern =
-    Pattern { name: "catch-up", rounds: 3, build: catch_up, ..FAILOVER };
+pub(super) const CATCH_UP: Sequence =
+    Sequence { name: "catch-up", rounds: 3, build: catch_up, ..FAILOVER };
 
 fn failover(builder: &mut Builder<'_>) {
     let Some(outage) = builder.faults.outage(&mut builder.rng) else { return };

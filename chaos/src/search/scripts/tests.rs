@@ -1,6 +1,6 @@
 //! The simulator executes these plans, because it is quick.
 
-use super::{Family, Patterns};
+use super::{Family, Scripts};
 use crate::check::{Reactions, Status, check, foremost};
 use crate::facts::Recorded;
 use crate::plan::script::Act;
@@ -22,7 +22,7 @@ fn workload(text: &str) -> Workload {
 }
 
 fn plan(workload: &Workload, world: WorldKind, family: Family, turn: u64, seed: u64) -> Plan {
-    Patterns { workload, world, points: &[] }.plan(family, turn, seed).unwrap()
+    Scripts { workload, world, points: &[] }.plan(family, turn, seed).unwrap()
 }
 
 fn plans(workload: &Workload, count: u64) -> Vec<Plan> {
@@ -42,7 +42,7 @@ fn run(plan: &Plan) -> Recorded {
 }
 
 #[test]
-fn a_correct_raft_reacts_to_all_patterns_and_is_valid() {
+fn a_correct_raft_reacts_to_all_sequences_and_is_valid() {
     let workload = workload("target: raft\nnodes: [1, 3, 5]\ndefault_faults: thorough");
     for plan in plans(&workload, 40)
         .into_iter()
@@ -71,7 +71,7 @@ fn the_number_of_failovers_does_not_depend_on_the_election_timeout() {
 }
 
 #[test]
-fn a_pair_without_failover_ends_its_patterns_and_is_valid() {
+fn a_pair_without_failover_ends_its_sequences_and_is_valid() {
     let plan = &plans(&workload("target: raft\nnodes: 2"), 1)[0];
     let execution = run(plan);
     assert!(

@@ -9,7 +9,7 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-const SERVER: &str = include_str!("patterns/server.py");
+const SERVER: &str = include_str!("sequences/server.py");
 
 fn run(arguments: &str, keys: &str, flags: &str) -> Ended {
     let home = Home::with(&format!(
@@ -30,9 +30,9 @@ const STANDBY: &str = "  leader: 'leader of term (\\d+)'\nnodes: 2\nfaults: [pau
 #[test(slow, needs(Kernel, Python))]
 fn a_leader_stays_silent_until_a_slow_standby_takes_over() {
     let found = run("standby 1", STANDBY, "-n 4 -v").code(1);
-    assert!(found.err.contains("(patterns): election-safety violated"), "{found}");
+    assert!(found.err.contains("(fault sequences): election-safety violated"), "{found}");
     let fixed = run("standby 2", STANDBY, "-n 4").code(0);
-    assert!(fixed.out.contains("caused   1 failover"), "{fixed}");
+    assert!(fixed.out.contains("caused   2 failovers"), "{fixed}");
     assert!(fixed.out.contains("note[reaction-missed]"), "n1 never leads again: {fixed}");
     let seeds = run("standby 1", STANDBY, "-n 4 --random").code(0);
     assert!(seeds.out.contains("warning[no-failover]"), "{seeds}");
@@ -53,7 +53,7 @@ fn a_stuck_replica_needs_a_drill_which_leaves_it_alive() {
 }
 
 #[test(slow, needs(Kernel, Python))]
-fn a_pattern_that_waits_in_vain_for_a_stuck_replica_is_repeated_with_a_drill() {
+fn a_script_that_waits_in_vain_for_a_stuck_replica_is_repeated_with_a_drill() {
     let keys = "nodes: 3\nfaults: [kill: {}]";
     let found = run("stuck-n3", keys, "-n 12 --fail-fast -v").code(1);
     assert!(found.err.contains("(drill): recovery violated"), "{found}");
@@ -106,7 +106,7 @@ target:
     - {{ name: store, run: /usr/bin/python3 -S lease.py store, ready: listening, faults: [] }}
   follows: 'the owner is (\\S+)'"
         ));
-        home.write("lease.py", include_str!("patterns/lease.py"));
+        home.write("lease.py", include_str!("sequences/lease.py"));
         let ended =
             home.uncached("run w.yaml --exact --seed 1 -n 4 -j 1 --no-shrink -v", &[]).code(code);
         assert!(ended.out.contains(" failover") && !ended.out.contains("no-failover"), "{ended}");
@@ -141,12 +141,11 @@ fn with_planted(server: &str, sources: &str, bug: &str) -> Home {
 }
 
 #[test(slow, needs(Kernel))]
-fn a_saved_pattern_shrinks_to_a_script() {
+fn a_saved_sequence_shrinks_to_a_script() {
     let home = with_planted("raft", "raft/*.c", "local-read");
     let found = search(&home, "-n 3 -v").code(1);
-    let run =
-        found.err.lines().find_map(|line| line.strip_prefix("run ")?.split_once(" (patterns)"));
-    let folder = home.campaign("reports").join("runs").join(run.expect("a pattern fails").0);
+    let run = found.err.lines().find_map(|line| line.strip_prefix("run ")?.split_once(" (churn)"));
+    let folder = home.campaign("reports").join("runs").join(run.expect("a run of churn fails").0);
     let shrunk =
         home.uncached(&format!("shrink {} --until-readable", folder.display()), &[]).code(1);
     assert!(shrunk.out.contains("\nsteps:\n") && shrunk.out.contains("- inject:"), "{shrunk}");
@@ -155,7 +154,7 @@ fn a_saved_pattern_shrinks_to_a_script() {
 #[test(slow, needs(Kernel))]
 fn churn_shows_a_write_that_was_redirected_and_still_committed() {
     let found = planted("raft", "raft/*.c", "waiter-redirected", "-n 12 --fail-fast -v").code(1);
-    assert!(found.err.contains("(patterns): linearizable violated"), "{found}");
+    assert!(found.err.contains("(churn): linearizable violated"), "{found}");
     planted("raft", "raft/*.c", "none", "-n 3").code(0);
 }
 
@@ -164,6 +163,6 @@ fn a_crash_loop_interrupts_a_compaction_and_then_its_recovery() {
     let sources = "storage/compaction.c storage/server.c storage/records.c";
     let found =
         planted("compaction", sources, "old-log-removed-first", "-n 60 --fail-fast -v").code(1);
-    assert!(found.err.contains("(patterns): linearizable violated"), "{found}");
+    assert!(found.err.contains("(crash loops): linearizable violated"), "{found}");
     planted("compaction", sources, "none", "-n 8").code(0);
 }

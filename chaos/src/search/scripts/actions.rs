@@ -54,7 +54,7 @@ pub(in crate::search) fn plan(
             (None, crash) => crash.map(|crash| (crash, Some(run.builder.replica(LEADER, all())))),
         };
         if let Some((crash, on)) = crash {
-            run.builder.push(Act::Pattern { name: CLOSING_CRASH.to_owned() });
+            run.builder.push(Act::Episode { name: CLOSING_CRASH.to_owned() });
             run.crash_after_writes(&crash, on);
             run.read_latest(actor);
         }

@@ -1,6 +1,6 @@
-//! The patterns that end with a restart, and with reading what should have survived it.
+//! The sequences that end with a restart, and with reading what should have survived it.
 
-use super::Pattern;
+use super::Sequence;
 use super::builder::{Builder, DOWNTIME, LEADER, ONE, all, only};
 use super::faults::Faults;
 use crate::faults::Fault;
@@ -13,7 +13,7 @@ const SILENT: &str = "silent";
 /// Longer than the usual period of flushes in the background.
 const BACKGROUND: Nanos = Nanos::from_millis(1500);
 
-pub(super) const AFTER_ACKNOWLEDGEMENT: Pattern = Pattern {
+pub(super) const AFTER_ACKNOWLEDGEMENT: Sequence = Sequence {
     name: "crash after an acknowledgement",
     rounds: 3,
     is_possible: Faults::can_crash,
@@ -21,7 +21,7 @@ pub(super) const AFTER_ACKNOWLEDGEMENT: Pattern = Pattern {
 };
 
 /// A disk error, more writes, and a crash. Errors cost little, so several precede one restart.
-pub(super) const DISK_ERROR: Pattern = Pattern {
+pub(super) const DISK_ERROR: Sequence = Sequence {
     name: "disk errors and a crash",
     rounds: 2,
     is_possible: |it| it.can_crash() && !it.disk_errors.is_empty(),
@@ -29,7 +29,7 @@ pub(super) const DISK_ERROR: Pattern = Pattern {
 };
 
 /// A second fault while a node reads its files, or catches up.
-pub(super) const DURING_RECOVERY: Pattern = Pattern {
+pub(super) const DURING_RECOVERY: Sequence = Sequence {
     name: "fault during a recovery",
     rounds: 3,
     is_possible: |it| it.crash().is_some(),

@@ -1,12 +1,12 @@
-//! Shrinks a plan with patterns to those that it needs, and then to a timetable.
+//! Shrinks a plan with episodes to those that it needs, and then to a timetable.
 //!
-//! A pattern still works when those before it are gone, because it waits for the system. So whole patterns go first.
+//! An episode still works when those before it are gone, because it waits for the system. So whole episodes go first.
 //! The timetable of what is left is short, and likely to fail too. If it does not, the steps stay.
 
 use super::Shrinker;
 use crate::plan::script::{Act, ScriptStep};
 use crate::plan::{Plan, PlanKind};
-use crate::search::patterns_begun;
+use crate::search::episodes_begun;
 use crate::shrink::failed::Failed;
 use crate::shrink::shrinker::SCHEDULES;
 
@@ -14,7 +14,7 @@ use crate::shrink::shrinker::SCHEDULES;
 const MOST_FAULTS: usize = 20;
 
 pub(super) fn remove(shrinker: &mut Shrinker<'_>) {
-    while shrinker.plan.kind() == PlanKind::Patterns {
+    while shrinker.plan.kind() == PlanKind::Generated {
         let timetable = shrinker.plan.as_executed(&shrinker.failed.execution);
         let attempts = if timetable.faults.len() <= MOST_FAULTS { SCHEDULES } else { 0 };
         let plans = fewer(&shrinker.plan, &shrinker.failed);
@@ -29,21 +29,21 @@ pub(super) fn remove(shrinker: &mut Shrinker<'_>) {
     }
 }
 
-/// Plans with fewer patterns: the last one or two before the violation, all up to it, each alone, and those without one.
+/// Plans with fewer episodes: the last one or two before the violation, all up to it, each alone, and those without one.
 fn fewer(plan: &Plan, Failed { execution, evidence }: &Failed) -> Vec<Plan> {
-    let begun = patterns_begun(execution, evidence.time);
-    // With the times that this execution has measured, the pattern that measures them can go too.
+    let begun = episodes_begun(execution, evidence.time);
+    // With the times that this execution has measured, the episode that measures them can go too.
     let resolve =
         |step: &ScriptStep| ScriptStep::new(step.line, step.resolve(execution.faults.first()));
     let script: Vec<_> = plan.script.iter().map(resolve).collect();
-    let patterns = script.chunk_by(|_, next| !matches!(next.act, Act::Pattern { .. }));
-    let patterns: Vec<&[ScriptStep]> = patterns.take(begun.max(1)).collect();
-    let last = |count: usize| patterns[patterns.len().saturating_sub(count)..].concat();
-    let without = |index: usize| [&patterns[..index], &patterns[index + 1..]].concat().concat();
+    let episodes = script.chunk_by(|_, next| !matches!(next.act, Act::Episode { .. }));
+    let episodes: Vec<&[ScriptStep]> = episodes.take(begun.max(1)).collect();
+    let last = |count: usize| episodes[episodes.len().saturating_sub(count)..].concat();
+    let without = |index: usize| [&episodes[..index], &episodes[index + 1..]].concat().concat();
     let mut plans = Vec::new();
-    let alone = patterns.iter().rev().map(|steps| steps.to_vec());
-    let scripts = [1, 2, patterns.len()].map(last).into_iter().chain(alone);
-    for script in scripts.chain((0..patterns.len()).map(without)) {
+    let alone = episodes.iter().rev().map(|steps| steps.to_vec());
+    let scripts = [1, 2, episodes.len()].map(last).into_iter().chain(alone);
+    for script in scripts.chain((0..episodes.len()).map(without)) {
         let candidate = Plan { script, ..plan.clone() };
         if candidate.has_generated_steps() && candidate != *plan && !plans.contains(&candidate) {
             plans.push(candidate);
