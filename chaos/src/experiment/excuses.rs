@@ -27,8 +27,8 @@ pub(super) struct Excuse {
     pub purpose: Purpose,
     /// The violated properties that it could explain.
     pub suspects: fn(&Case) -> Vec<Property>,
-    /// None if the excuse does not apply after all.
-    pub control: fn(&Case, &Context) -> Option<Plan>,
+    /// It returns None if the excuse does not apply after all. Without a control, the run is its own evidence.
+    pub control: Option<fn(&Case, &Context) -> Option<Plan>>,
     /// Gets the run, and then its control.
     pub explains: fn(&Case, &Case) -> Option<Explanation>,
 }
@@ -50,21 +50,18 @@ impl Explanation {
     }
 }
 
-const EXCUSES: [Excuse; 7] =
-    [jobs::EXCUSE, EXPIRY, REFUSAL, LOGIN, terminal::EXCUSE, HANG, CONCURRENCY];
+const EXCUSES: [Excuse; 8] =
+    [BAN, jobs::EXCUSE, EXPIRY, REFUSAL, LOGIN, terminal::EXCUSE, HANG, CONCURRENCY];
 
 /// What every execution goes through before its failures count: the excuses, and then the accepted findings. Afterwards
 /// the [open](Case::open) failures are the program's fault, and new.
 pub(super) async fn settle(lab: &Lab, case: Case) -> (Case, Vec<Diagnostic>) {
     let mut diagnostics = Vec::new();
     let mut case = known::after_short_wait(lab, case, &mut diagnostics).await;
+    // A known finding needs no control. An excuse resets these marks, so `accept` sets them again.
     acceptance::accept_known(lab, &mut case);
     if !case.failures.is_empty() && case.open().next().is_none() {
         return (case, diagnostics);
-    }
-    if let Some(reason) = ban_after_pause(&case, &lab.context) {
-        let suspects = awaited(&case);
-        case = case.doubting(&suspects, &reason, &lab.context.accepted);
     }
     for excuse in &EXCUSES {
         case = apply(lab, excuse, case, &mut diagnostics).await;
@@ -87,15 +84,19 @@ async fn apply(lab: &Lab, excuse: &Excuse, run: Case, diagnostics: &mut Vec<Diag
     {
         return run;
     }
-    let Some(plan) = (excuse.control)(&run, context) else { return run };
-    let control = match excuse.purpose {
-        Purpose::Watch => lab.shared_control(Purpose::Watch, plan, 1, |_| true).await,
-        purpose => lab.execute(purpose, plan).await,
+    let explained = match excuse.control.map(|control| control(&run, context)) {
+        None => (excuse.explains)(&run, &run),
+        Some(None) => None,
+        Some(Some(plan)) => {
+            let control = match excuse.purpose {
+                Purpose::Watch => lab.shared_control(Purpose::Watch, plan, 1, |_| true).await,
+                purpose => lab.execute(purpose, plan).await,
+            };
+            let explained = control.as_ref().and_then(|control| (excuse.explains)(&run, control));
+            explained.or_else(|| inconclusive(control.as_ref(), &suspects))
+        }
     };
-    let explained = control.as_ref().and_then(|control| (excuse.explains)(&run, control));
-    let Some(Explanation { reason, diagnostic, only, repetition }) =
-        explained.or_else(|| inconclusive(control.as_ref(), &suspects))
-    else {
+    let Some(Explanation { reason, diagnostic, only, repetition }) = explained else {
         return run;
     };
     diagnostics.extend(diagnostic);
@@ -177,7 +178,7 @@ const EXPIRY: Excuse = Excuse {
         }
         old_data(run).map(|(property, _)| property).collect()
     },
-    control: |run, _| {
+    control: Some(|run, _| {
         let mut plan = without_faults(run);
         plan.duration = old_data(run).map(|(_, age)| age).min()? + Nanos::from_secs(1);
         plan.checks = old_data(run).map(|(property, _)| property).collect();
@@ -187,7 +188,7 @@ const EXPIRY: Excuse = Excuse {
             .map(|planned| PlannedOperation { at: Nanos::ZERO, ..planned.clone() });
         plan.clients = vec![ClientPlan { operations: first.collect() }];
         Some(plan)
-    },
+    }),
     explains: |_, control| {
         old_data(control).next().map(|_| {
             Explanation::new(
@@ -237,7 +238,7 @@ fn old_data(case: &Case) -> impl Iterator<Item = (Property, Nanos)> {
 const REFUSAL: Excuse = Excuse {
     purpose: Purpose::Control,
     suspects: |run| if run.plan.target.server.is_some() { awaited(run) } else { Vec::new() },
-    control: |run, context| {
+    control: Some(|run, context| {
         let Case { plan, execution, .. } = run;
         let Refusal { since, operation, .. } = control::refusal(execution)?;
         let mut calm = with_burst(with_writes(without_faults(run), run, &operation), run);
@@ -260,7 +261,7 @@ const REFUSAL: Excuse = Excuse {
             calm.baseline.overtime = plan.baseline.overtime;
         }
         Some(calm)
-    },
+    }),
     explains: |run, calm| {
         let Refusal { operation, status, reason, .. } = control::refusal(&run.execution)?;
         // A control whose final reads are refused never gets as far as the other operations. Under a rate limit its last
@@ -288,17 +289,19 @@ const REFUSAL: Excuse = Excuse {
 
 /// The one excuse that no control can test: clients cannot send requests as fast as a node finds them in its queue after a
 /// pause. So HTTP 429 at the end of such a run proves nothing.
-fn ban_after_pause(run: &Case, context: &Context) -> Option<String> {
-    let Refusal { operation, status, reason, .. } = control::refusal(&run.execution)?;
-    let is_pause = |fault| outage(fault) == Some(Outage::Paused) && was_injected(fault);
-    let is_expected = context.expected.is_some_and(|expected| run.violates(expected));
-    (status == Some(429) && run.execution.faults.iter().any(is_pause) && !is_expected).then(|| {
-        format!(
+const BAN: Excuse = Excuse {
+    purpose: Purpose::Control,
+    suspects: awaited,
+    control: None,
+    explains: |run, _| {
+        let Refusal { operation, status, reason, .. } = control::refusal(&run.execution)?;
+        let is_pause = |fault| outage(fault) == Some(Outage::Paused) && was_injected(fault);
+        (status == Some(429) && run.execution.faults.iter().any(is_pause)).then(|| Explanation::new(format!(
             "`{operation}` is refused after a pause, in which requests queued up and then arrived at once: {reason}. \
              If that is a ban, shorten it to a minute, or raise the limit"
-        )
-    })
-}
+        )))
+    },
+};
 
 /// Adds as many writes of a kind as the run had. chaos also writes to see whether a cluster serves again, and that counts
 /// against a quota.
@@ -348,7 +351,7 @@ fn with_burst(mut calm: Plan, Case { execution, .. }: &Case) -> Plan {
 const LOGIN: Excuse = Excuse {
     purpose: Purpose::Control,
     suspects: awaited,
-    control: |run, _| {
+    control: Some(|run, _| {
         let (mut plan, status) = (run.plan.clone(), control::refusal(&run.execution)?.status);
         let setup = &mut plan.target.server.as_mut()?.setup;
         if setup.iter().any(|step| step.detailed().login.is_some())
@@ -365,7 +368,7 @@ const LOGIN: Excuse = Excuse {
             }
         }
         (plan != run.plan).then(|| on_behalf_of(&run.plan, "control", plan))
-    },
+    }),
     explains: |run, trial| {
         let Refusal { operation, reason, .. } = control::refusal(&run.execution)?;
         (trial.status() == Status::Valid).then(|| Explanation::new(format!(
@@ -383,10 +386,10 @@ fn recovery_if(run: &Case, shows: fn(&Case) -> bool) -> Vec<Property> {
 const HANG: Excuse = Excuse {
     purpose: Purpose::Control,
     suspects: |run| recovery_if(run, has_hung),
-    control: |run, _| {
+    control: Some(|run, _| {
         // The usual time may be too short to notice a hang.
         Some(Plan { recovery: run.plan.recovery.max(Nanos::from_secs(15)), ..without_faults(run) })
-    },
+    }),
     explains: |_, calm| {
         let error = calm.execution.trouble.as_ref().filter(|_| has_hung(calm))?;
         let reason = format!("also in a control without faults, {error}");
@@ -406,7 +409,7 @@ fn has_hung(case: &Case) -> bool {
 const CONCURRENCY: Excuse = Excuse {
     purpose: Purpose::Control,
     suspects: |run| recovery_if(run, has_lost_concurrency),
-    control: |run, _| Some(without_faults(run)),
+    control: Some(|run, _| Some(without_faults(run))),
     explains: |_, calm| {
         has_lost_concurrency(calm).then(|| Explanation::new(
             "concurrent reads that succeeded at first failed in the end, also in a control without faults. If the server \

@@ -63,7 +63,7 @@ impl Watch {
 pub(super) const EXCUSE: Excuse = Excuse {
     purpose: Purpose::Watch,
     suspects: |run| explained(run, &Watch::suspects(run).into_keys().collect(), false),
-    control: |_, context| Some(context.watch.as_ref()?.plan.clone()),
+    control: Some(|_, context| Some(context.watch.as_ref()?.plan.clone())),
     explains: |run, watched| {
         let (late, crashed) = (ServiceState::all(&watched.execution), crashed(&run.execution));
         let mut jobs = Watch::suspects(run);

@@ -36,7 +36,7 @@ fn with_terminal(run: &Case) -> Option<Plan> {
 pub(super) const EXCUSE: Excuse = Excuse {
     purpose: Purpose::Terminal,
     suspects: |run| OF_ROLES.into_iter().filter(|property| run.violates(*property)).collect(),
-    control: |run, _| Some(on_behalf_of(&run.plan, "terminal", with_terminal(run)?)),
+    control: Some(|run, _| Some(on_behalf_of(&run.plan, "terminal", with_terminal(run)?))),
     explains: |_, trial| {
         let reason = "lines of the log may be missing, and the run passes with a terminal: add `terminal: true` to the target";
         (trial.status() == Status::Valid).then(|| Explanation::new(reason))

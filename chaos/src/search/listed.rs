@@ -175,7 +175,7 @@ pub(super) fn all(workload: &Workload, world: WorldKind) -> Vec<ListedFault> {
     }
     if let Some(first) = sources.first() {
         for replicas in &roles {
-            list.add_for_role(&first.source, &implied(workload, replicas[0]), replicas);
+            list.add_for_role(&first.source, &implied(workload, &sources, replicas[0]), replicas);
         }
     }
     list.all.sort_by_key(ListedFault::rank);
@@ -183,11 +183,11 @@ pub(super) fn all(workload: &Workload, world: WorldKind) -> Vec<ListedFault> {
 }
 
 /// The extremes that a role gets if the workload does not list its faults.
-fn implied(workload: &Workload, role: NodeId) -> Vec<Fault> {
+fn implied(workload: &Workload, sources: &[Allowed], role: NodeId) -> Vec<Fault> {
     let victims = NodeSpec::Node(role);
     let reset = |share| Fault::from(Reset { victims, share, at: None, between: None });
     let mut faults = vec![Disk { victims, trouble: DiskTrouble::Full }.into()];
-    faults.extend(may_vanish(workload, role).then(|| Vanish { victims }.into()));
+    faults.extend(may_vanish(workload, sources, role).then(|| Vanish { victims }.into()));
     if workload.faults.iter().any(|source| source.kind == reset::KIND.name) {
         faults.extend((workload.nodes > 1).then(|| reset(EVERY_SEGMENT)));
     } else if role > NodeId(1) {
@@ -203,14 +203,12 @@ fn implied(workload: &Workload, role: NodeId) -> Vec<Fault> {
 }
 
 /// Whether a node may lose its names in some of its kills, although the workload does not list that fault.
-pub(super) fn may_vanish(workload: &Workload, node: NodeId) -> bool {
-    let kills = |allowed: &Allowed| {
-        matches!(allowed.on(NodeSpec::Node(node))[..], [Fault::Kill(_), ..])
-            && allowed.source.has_default_length
-    };
+pub(super) fn may_vanish(workload: &Workload, sources: &[Allowed], node: NodeId) -> bool {
+    let kills =
+        |allowed: &Allowed| matches!(allowed.on(NodeSpec::Node(node))[..], [Fault::Kill(_), ..]);
     workload.implied_faults.contains(&vanish::KIND.name)
         && exposes(workload, node, vanish::KIND.name)
-        && allowed::all(workload).iter().any(kills)
+        && sources.iter().any(kills)
 }
 
 /// Whether a form does what no fault of one node does.

@@ -3,6 +3,7 @@
 mod amounts;
 mod children;
 mod ending;
+mod outages;
 pub(super) mod points;
 pub(super) mod random;
 mod sequences;
@@ -64,7 +65,7 @@ pub(super) fn open(state: &mut State) -> Vec<Share> {
         points::open(state),
         amounts::open(state, 2),
         sequences::open(state, Family::CrashLoop, if state.workload.nodes == 1 { 5 } else { 2 }),
-        sequences::open(state, Family::Outages, 3),
+        outages::open(state, 3),
     ];
     let mut shares = Vec::from_iter(all.into_iter().flatten());
     // Only seeds inject some faults, and in the protocols that chaos hosts they aim at the events of nodes.

@@ -5,8 +5,9 @@ use crate::facts::machine_log::Feature;
 use crate::plan::IoPoint;
 use crate::search::MIN_RUNS;
 use crate::search::schedule::Share;
-use crate::search::scripts::{self, Family, Scripts, outages};
+use crate::search::scripts::{self, Family, Scripts};
 use crate::search::state::State;
+use crate::workload::Workload;
 use chaos_node::NodeId;
 
 struct Sequences {
@@ -18,11 +19,7 @@ struct Sequences {
 }
 
 pub(super) fn open(state: &mut State, family: Family, weight: u64) -> Option<Share> {
-    let applies = match family {
-        Family::Outages => !outages::candidates(state).is_empty(),
-        _ => family.applies(&state.workload, state.world),
-    };
-    if !applies {
+    if !family.applies(&state.workload, state.world) {
         return None;
     }
     let (name, runs) = match family {
@@ -31,7 +28,6 @@ pub(super) fn open(state: &mut State, family: Family, weight: u64) -> Option<Sha
         Family::Churn => ("churn", MIN_RUNS / 2),
         Family::Deck => ("fault sequences", scripts::DECK.len() as u64),
         Family::CrashLoop => ("crash loops", 0),
-        Family::Outages => ("outages", weight),
     };
     state.add_runs(name, runs);
     // Shards begin with different sequences.
@@ -41,15 +37,12 @@ pub(super) fn open(state: &mut State, family: Family, weight: u64) -> Option<Sha
 
 impl PlanGenerator for Sequences {
     fn propose(&mut self, state: &State, seed: u64) -> Option<Proposal> {
-        let plan = |workload| {
+        let plan = |workload: &Workload| {
             let scripts = Scripts { workload, world: state.world, points: &self.points };
             scripts.plan(self.family, self.turn, seed)
         };
-        let (unexplained, entry) = (state.unexplained(seed), state.ledger.next(self.name));
-        let plan = match self.family {
-            Family::Outages => outages::plan(state, seed),
-            _ => plan(&unexplained).or_else(|| plan(&state.workload)),
-        };
+        let entry = state.ledger.next(self.name);
+        let plan = plan(&state.unexplained(seed)).or_else(|| plan(&state.workload));
         self.turn += u64::from(plan.is_some());
         (plan.is_some() || entry.is_some()).then(|| Proposal::new(self.name, plan, entry))
     }

@@ -72,7 +72,8 @@ impl Faults {
         let mut disk_errors: Vec<_> =
             of_any.iter().filter(|it| is_disk_error(it)).cloned().collect();
         rng.shuffle(&mut disk_errors);
-        let vanish = may_vanish(workload, first).then(|| Vanish { victims: NodeSpec::One }.into());
+        let vanish =
+            may_vanish(workload, &allowed, first).then(|| Vanish { victims: NodeSpec::One }.into());
         Faults { vanish, replicas: nodes, of_any, of_all, crash, has_restarts, disk_errors, mild }
     }
 

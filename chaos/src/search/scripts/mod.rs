@@ -59,8 +59,6 @@ pub(super) enum Family {
     CrashLoop,
     /// The other sequences, in turn.
     Deck,
-    /// These come from the faults of the list: see [`outages`].
-    Outages,
 }
 
 pub(super) struct Scripts<'a> {
@@ -145,7 +143,6 @@ impl Scripts<'_> {
             Family::Churn => self.churn(workload.clone(), turn, seed, rng),
             Family::CrashLoop => return self.crash_loop(&workload, turn, seed, rng),
             Family::Deck => return self.deck(&workload, turn, seed, rng),
-            Family::Outages => return None,
         };
         if own.is_some() || workload.target.is_clientless() {
             return own;
