@@ -276,10 +276,3 @@ impl Options {
         }
     }
 }
-
-impl crate::Profile {
-    /// The earlier name of [`KEY_VALUE`](crate::KEY_VALUE).
-    pub const KEY_VALUE: crate::Profile = crate::KEY_VALUE;
-    /// The earlier name of [`FENCED_LOCK`](crate::FENCED_LOCK).
-    pub const FENCED_LOCK: crate::Profile = crate::FENCED_LOCK;
-}

@@ -151,8 +151,3 @@ impl Target for Raft {
         promises::implied(to, message, promise);
     }
 }
-
-/// Describes a message between nodes, for a trace. `None` if the bytes are not a message.
-pub fn describe(message: &[u8]) -> Option<String> {
-    Raft.describe(message)
-}
