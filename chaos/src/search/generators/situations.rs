@@ -15,6 +15,7 @@ use crate::search::{Scope, actions, limits, scripts};
 use crate::workload::Workload;
 use crate::world::WorldKind;
 use chaos_node::{NodeId, Rng};
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 pub const NAME: &str = "situations";
@@ -69,11 +70,14 @@ fn initial(state: &State) -> Vec<Listed> {
         let tier = if seen.insert((role, moment, load, data)) { single } else { Tier::Pair };
         all.push(Listed { situation, tier });
     }
-    // Nodes that start apart are part of each deployment, so they precede the less common faults.
-    all.sort_by_key(|Listed { situation: Situation { fault, moment, .. }, .. }| match moment {
-        Moment::Any if state.faults[*fault].is_early() => 0,
-        Moment::LoneStart | Moment::FirstBoot => 1,
-        _ => 2,
+    // Nodes that start apart are part of each deployment, so they precede the less common faults. Dependencies come first here too.
+    all.sort_by_key(|Listed { situation, .. }| {
+        let fault = &state.faults[situation.fault];
+        match situation.moment {
+            Moment::Any if fault.is_early() => (0, None),
+            Moment::LoneStart | Moment::FirstBoot => (1, Some(Reverse(fault.role))),
+            _ => (2, None),
+        }
     });
     all
 }

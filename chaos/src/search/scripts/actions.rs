@@ -45,7 +45,7 @@ pub(in crate::search) fn plan(
             run.builder.wait(time);
         }
         run.work();
-        run.start(&actions);
+        run.start(&actions, true);
         run.finish(&actions);
         let actor = if matches!(first.deed, Deed::Fault(_)) { only(ACTOR) } else { all() };
         run.demand_service(&actor);
@@ -63,8 +63,8 @@ pub(in crate::search) fn plan(
 }
 
 impl Run<'_> {
-    /// Starts the actions, and a load that lasts for as long as they may.
-    fn start(&mut self, actions: &[Action]) {
+    /// Starts the actions, and a load that lasts for as long as they may. It may repeat an action that is an operation.
+    fn start(&mut self, actions: &[Action], repeats: bool) {
         let (mut own, mut to) = (None, all());
         for (index, action) in actions.iter().enumerate() {
             match action.deed.clone() {
@@ -80,7 +80,9 @@ impl Run<'_> {
             }
         }
         self.builder.probe(&to, self.builder.reaction, |builder, turn| match own {
-            Some(operation) if turn % 4 == 0 => builder.operation(operation),
+            Some(operation) if turn == 0 || (repeats && turn % 4 == 0) => {
+                builder.operation(operation)
+            }
             _ => builder.mixed(1).remove(0),
         });
     }
@@ -136,7 +138,7 @@ impl Run<'_> {
             Some(_) => self.builder.replica(LEADER, all()),
         };
         self.work();
-        self.start(action);
+        self.start(action, true);
         self.builder.push(Act::Watch { of: watched, points: vec![watch.point.clone()] });
         self.finish(action);
         self.builder.inject(&episode.fault, Some(victim), VICTIM);
@@ -164,7 +166,8 @@ impl Run<'_> {
             {
                 on.nodes = vec![NodeRef::Named(VICTIM.to_owned())];
             }
-            self.start(&again);
+            // A further repetition could repair the damage.
+            self.start(&again, false);
             self.finish(&again);
         }
         if let Some(crash) = &episode.crash {
