@@ -146,167 +146,167 @@ macro_rules! diagnostics {
 }
 
 diagnostics! {
-    /// The campaign ended before a run of this workload had finished.
+    /// No run of this workload finished.
     Unknown "no-run" NoRun
     => ("no run has finished"),
-    fix: "If you interrupted the command, repeat it. Otherwise give the campaign more time, or run this workload by itself";
+    fix: "Give the campaign more time, or run this workload by itself";
 
-    /// A job of `--on` ended without all of its runs, or `--budget` ended before a saved failure had run.
+    /// A job of `--on` left runs undone, or `--budget` expired before a saved failure was rerun.
     Unknown "runs-missing" RunsMissing { seed: u64 }
     => ("runs are missing, the first with seed {seed}"),
     fix: "Continue the campaign with `chaos run --resume`";
 
-    /// A campaign was to inject random faults, but none made an observable difference.
+    /// No random fault had an observable effect.
     Unknown "faults-untested" FaultsUntested
     => ("no fault took effect in any run, so the campaign has tested no fault"),
-    fix: "Do more runs. If the workload has these keys, lower `every` of a fault, or raise its `lasts`";
+    fix: "Do more runs. If you have set a fault's timing, lower `every` or raise its `lasts`";
 
     /// No property was checked in any run.
     Unknown "no-checks" NoChecks
     => ("no property was checked"),
     fix: "Name a property in `checks`, or remove that key";
 
-    /// A property that `checks` names found nothing that it could check.
+    /// A property in `checks` had nothing to check.
     Unknown "nothing-to-check" NothingToCheck { property: Property }
     => ("`{property}` is in `checks`, but had nothing to check in any run"),
     fix: "See `chaos help properties` for what it needs, or remove it";
 
-    /// In every run, an accepted finding such as a crash kept a property from being checked.
+    /// In every run, an accepted finding such as a crash prevented a property's check.
     Unknown "masked" Masked { property: Property }
     => ("`{property}` was checked in no run, because an accepted finding came first in each"),
-    fix: "Add runs or faults, so that some runs lack what that finding needs, or leave the property out of `checks`";
+    fix: "Add runs or other faults, so that some runs avoid the accepted finding, or leave the property out of `checks`";
 
-    /// In every run, the test runner stopped at an accepted failure, as Go does at a panic and pytest with `-x`.
+    /// In every run, the test runner stopped at an accepted failure.
     Unknown "tests-masked" TestsMasked
     => ("the runner stopped at an accepted failure in every run, so any later tests never ran"),
-    fix: "Deselect the accepted test and run it by itself, or remove the flag that stops at the first failure";
+    fix: "Deselect the accepted test, or remove the flag that stops at the first failure";
 
-    /// A failure looks like an accepted finding, but its run without that finding's faults had no verdict.
+    /// A failure resembles an accepted finding, but the run that should confirm the match was inconclusive.
     Unknown "acceptance-unproven" AcceptanceUnproven { id: String }
     => ("a failure may not be the accepted `{id}`, because its control without those faults was inconclusive"),
     fix: "Run the workload with `faults: []` to see why";
 
-    /// An accepted id of an earlier release covers several different crashes, of which some may be new.
+    /// An id in `accept` is from an earlier release, and covers several different crashes.
     Unknown "accepted-id-ambiguous" AcceptedIdAmbiguous { id: String, narrower: Vec<String> }
     => ("the accepted `{id}` covers different crashes: `{}`", narrower.join("`, `")),
-    fix: "Replace it in `accept` by those that you accept";
+    fix: "Replace it in `accept` by the ids of the crashes that you accept";
 
-    /// No fault was injected, because the mode lacks the faults or because of an error.
+    /// The mode supports none of the faults, or injecting them failed.
     Unknown "no-fault-injected" NoFaultInjected { first: String }
     => ("no fault could be injected; the first was: {first}"),
     fix: "Correct the fault, or use a mode that has it (`chaos help faults`)";
 
-    /// Ten or more faults were attempted, and none found a victim.
+    /// Ten or more faults were due, and none found a victim.
     Unknown "no-victim" NoVictim { attempted: u64 }
     => ("none of {attempted} faults found a victim"),
-    fix: "Check their `victims`, and the events that they wait for";
+    fix: "Check the faults' `victims` and `when`";
 
     /// A step of `setup` failed before any fault.
     Unknown "setup-failed" SetupFailed { step: usize }
     => ("step {step} of `setup` failed"),
-    fix: "Correct that step; the reason of the run has its response or output";
+    fix: "Correct that step by its response or output, which the run reports";
 
-    /// Before any fault, the server responded to the client with 401 for a sixth of `patience`, and at least 5 s.
+    /// The server kept responding with 401 before any fault.
     Unknown "unauthorized" Unauthorized
     => ("the server rejects the client with 401"),
     fix: "Send credentials in `headers`, or log in with `setup` (`chaos help orders`). If the account appears later, raise `patience`";
 
-    /// Before or after the faults, the client program exited three times in a row with the same error.
+    /// Outside the faults, the client program exited three times in a row with the same error.
     Unknown "client-exits" ClientExits
     => ("the client program keeps exiting"),
-    fix: "Correct the error in the reason of the run. If a request fails, the program must respond with `fail` or `info`";
+    fix: "Correct the error that the run reports. If a request fails, the program must respond with `fail` or `info`";
 
-    /// Before or after the faults, the client program hung or printed something that is no response.
+    /// Outside the faults, the client program hung or printed an invalid response.
     Unknown "client-unresponsive" ClientUnresponsive
     => ("the client program does not respond as it must"),
-    fix: "For each request, print one line of JSON with its `id`, and flush it. Print all else to standard error. Give each call a timeout, so that a stuck server is blamed instead";
+    fix: "For each request, print and flush one line of JSON with its `id`. Print all else to standard error. Give each call a timeout";
 
-    /// In every run, an operation of your own never succeeded or never found its `value`, or a client program never gave the outcome of an operation.
+    /// One kind of operation returned no result in any run.
     Unknown "operation-untested" OperationUntested { name: String }
     => ("no `{name}` gave a result, so it was not tested"),
     fix: "Correct the client by the errors that `-v` prints, or remove the operation from `operations`";
 
-    /// No test of the project's suite passes twice before the faults.
+    /// No test of your suite passed twice before the faults.
     Unknown "suite-failed" SuiteFailed
     => ("the suite fails before the faults"),
-    fix: "Make it pass twice in a row on the running project";
+    fix: "Make the suite pass twice in a row on the running project";
 
-    /// In every valid run, the project's suite passed without a connection to the project.
+    /// Your test suite passed without ever connecting to the project.
     Unknown "suite-unconnected" SuiteUnconnected
     => ("the suite made no connection to the project, so it cannot notice a fault"),
-    fix: "It must use `localhost` and a port that the project publishes";
+    fix: "Make the suite use `localhost` and a port that the project publishes";
 
-    /// An operation was refused after the faults, and also in a control: the same run without faults.
+    /// An operation was refused after the faults, and also in the same run without faults.
     Unknown "refused-without-faults" RefusedWithoutFaults { operation: String, status: Option<u16> }
     => ("`{operation}` is refused at the end of a run without faults too. {}", key_for_refusal(*status)),
     fix: "If the server should not refuse it, that is a bug";
 
-    /// In every valid run, a replica served no operation, named no leader, and exchanged no packet with another node.
+    /// A replica never served an operation, named a leader or exchanged a packet with another node.
     Unknown "never-joined" NeverJoined { nodes: Vec<String> }
     => ("the cluster never formed: {} served nothing, and had no traffic with other nodes", listed(nodes)),
-    fix: "Check the addresses of their peers, and let them retry until they have joined, or start them in order with `first_boot`. If they only start late, add `ready`. `--keep` saves their logs";
+    fix: "Check the peer addresses. Let nodes retry until they have joined, or start them in order with `first_boot`. If they only start late, add `ready`";
 
-    /// In every run, operations with an unknown outcome left `transfers` or `lock-liveness` nothing to check.
+    /// Too many operations had an unknown outcome to check `transfers` or `lock-liveness`.
     Warning "outcomes-unknown" OutcomesUnknown { property: Property }
     => ("`{property}` checked nothing, because each run had too many operations with an unknown outcome"),
     fix: "`-v` prints their reasons. List responses that certainly changed nothing in `refused`, or add runs with fewer faults";
 
-    /// In every valid run, a replica responded to no client, and neither led nor followed.
+    /// A replica never responded to a client, led or followed.
     Warning "never-responded" NeverResponded { nodes: Vec<String> }
     => ("{} responded to no client, and may not have taken part", listed(nodes)),
-    fix: "Check their logs, which `--keep` saves. A standby needs runs in which it takes over";
+    fix: "Check the replica's logs, which `--keep` saves. A standby needs runs in which it takes over";
 
-    /// A control wiped all nodes after acknowledged writes, and every check passed.
+    /// chaos wiped all nodes to test the checks, and no check noticed.
     Warning "loss-unnoticed" LossUnnoticed
     => ("a control wiped all nodes after acknowledged writes and still passed, so this workload cannot see a loss of data"),
-    fix: "Keep the data in `$CHAOS_DATA`, read it without a cache in the client, and keep the API's own property in `checks`";
+    fix: "Keep the data in `$CHAOS_DATA`, disable the client's cache, and keep the API's default property in `checks`";
 
-    /// No fault of a single run, a script or a replay made an observable difference. Allowing this warning also turns `faults-untested` off.
+    /// No fault of a single run, a script or a replay had an observable effect. Allowing this warning also allows `faults-untested`.
     Warning "no-effect" NoEffect
     => ("no fault took effect in any run"),
     fix: "With random faults, do more runs or leave out `--seed`. In `steps`, add a `wait` before the fault ends";
 
-    /// Faults took effect, but neither clients nor nodes reacted to one.
+    /// Faults took effect, but no client or node reacted.
     Warning "faults-unnoticed" FaultsUnnoticed
     => ("no fault caused a failed request, a retry or a leader change, so failure handling was not tested"),
     fix: "Do more runs. If a fault has `lasts`, raise it above the system's timeouts, and `duration` above that";
 
-    /// The workload has faults that kill your programs, but no run happened to have one.
+    /// The workload has faults that kill nodes, but no run injected one.
     Warning "no-restart" NoRestart
     => ("no node was ever restarted, so recovery from a crash was not tested"),
     fix: "Do more runs with `-n`";
 
-    /// The workload has several nodes, and faults that take one down, but no other ever took over.
+    /// No node ever took over from another.
     Warning "no-failover" NoFailover
     => ("no leader was ever replaced, so failover was not tested"),
-    fix: "Do more runs. Without `duration`, `every`, `lasts` and `swarm: false`, chaos keeps a leader down until another takes over";
+    fix: "Do more runs. Remove `duration`, `every`, `lasts` and `swarm: false`, so that chaos can wait for a failover";
 
-    /// A process of the last leader exited after its election, and a log does not say which process printed a line.
+    /// A process on the last leader's node exited, and it may have been the leader itself.
     Warning "leader-unconfirmed" LeaderUnconfirmed
     => ("a process of the last leader has exited, so the cluster may have had no leader in the end"),
-    fix: "Let its supervisor print the `steps_down` line when the program exits, or add `status`. If a short-lived hook prints the `leader` line, match a line of the daemon instead";
+    fix: "Let its supervisor print the `steps_down` line when the program exits, or add `status`";
 
-    /// A kind of fault was due several times, but its event never came, or it had no victim.
+    /// A fault was due several times, but its event never occurred, or it had no victim.
     Warning "fault-never-injected" FaultNeverInjected { kind: String, attempts: u64 }
     => ("`{kind}` was due {attempts} times, but was never injected"),
     fix: "Check its `victims`, and remove a `when` whose event the nodes do not report";
 
-    /// Your server has three or more replicas, and no run required a bare majority of them to serve after the faults.
+    /// No run required a bare majority of your replicas to serve after the faults.
     Warning "no-drill" NoDrill
     => ("no run needed each replica after the faults, so one that is stuck would have passed"),
     fix: "Add `drill: true` if any majority must serve, or else `drill: false`";
 
-    /// The mode of the campaign cannot inject one of the workload's faults.
+    /// The campaign's mode cannot inject one of the faults.
     Warning "fault-left-out" FaultLeftOut { fault: String }
     => ("left out {fault}"),
     fix: "Use a mode that has this fault (`chaos help faults`), or remove it";
 
-    /// The `lasts` of a fault exceeds the default `duration`, at which all faults end.
+    /// A fault's `lasts` exceeds the default `duration`.
     Warning "fault-cut-short" FaultCutShort { fault: String, lasts: Nanos, duration: Nanos }
     => ("`{fault}` has `lasts: {lasts}`, but all faults end after the default `duration` of {duration}"),
-    fix: "Set `duration`, or remove `lasts`, so that chaos chooses long faults too";
+    fix: "Set `duration`, or remove `lasts`";
 
-    /// A test of the project's suite failed before the faults, so it is not required after them.
+    /// A test failed before the faults, so it was not checked after them.
     Warning "test-excluded" TestExcluded { test: String }
     => ("{test} failed before the faults in at least one run, and was not checked in such runs"),
     fix: "Make it pass twice in a row, or deselect it";
@@ -321,17 +321,17 @@ diagnostics! {
     => ("these commands finished in no run: {}", quoted(commands, '`')),
     fix: "Unless a run names another cause, raise `duration` or inject fewer kills";
 
-    /// A test command exited with 0, but no test runner reported a test.
+    /// A test command exited with 0, but reported no test.
     Warning "exit-code-only" ExitCodeOnly
     => ("no test runner reported a test, so chaos relies on the exit code"),
     fix: "Let the runner print TAP, or name its JUnit XML with `--test-results`. Otherwise use `bash -eo pipefail`, so that a script hides no failure";
 
-    /// Assertions of an SDK that should hold in some run never did.
+    /// Assertions that should hold at least once never did.
     Warning "assertions-missed" AssertionsMissed { messages: Vec<String> }
     => ("these assertions never held, so what they describe was not tested: {}", quoted(messages, '"')),
     fix: "Do more runs, or add the load and the faults that reach them";
 
-    /// In every valid run, no write succeeded or all reads were empty.
+    /// No write succeeded, or all reads were empty.
     Warning "nothing-read" NothingRead
     => ("no read returned anything that a client had written, so no data was checked"),
     fix: "Check that the workload writes, and reads from the same place";
@@ -341,32 +341,32 @@ diagnostics! {
     => ("no node printed anything, so `never_logged` had nothing to check"),
     fix: "Let the server log to standard error. If it buffers its output, add `terminal: true` to the target";
 
-    /// A pattern of `promises` matched no log line in any valid run.
+    /// A regular expression in `promises` never matched a log line.
     Warning "promise-unmatched" PromiseUnmatched { pattern: String }
     => ("no log line matched `{pattern}`, so that promise was not checked"),
     fix: "Compare the pattern with a node's log, which `--keep` saves";
 
-    /// Accepted messages were never delivered, but for each a `dequeue` with an unknown outcome may have taken it.
+    /// Messages were never delivered, but a `dequeue` with an unknown outcome may have taken them.
     Warning "losses-excused" LossesExcused { messages: u64 }
     => ("excused {} that a `dequeue` without a response may have taken", count(*messages, "lost message")),
-    fix: "A queue with `ack` needs no such excuse (`chaos help clients`)";
+    fix: "If the queue has acknowledgements, test it with `ack` (`chaos help clients`)";
 
-    /// Each write was within `may_lose` of a crash, so a store that saves nothing could have passed.
+    /// Every write was so close to a crash that `may_lose` excused its loss.
     Warning "durability-untested" DurabilityUntested { window: Nanos }
     => ("each write was followed by a crash within {window}, so `may_lose` excused all of them"),
-    fix: "Lower `may_lose`, or wait for longer than that before a crash";
+    fix: "Lower `may_lose`, or wait longer before a crash";
 
-    /// Under `at_most_once`, messages were lost while no fault was active, although earlier and later ones arrived.
+    /// Messages were lost while no fault was active, which `at_most_once` allows.
     Warning "lost-without-faults" LostWithoutFaults { messages: u64 }
     => ("lost {} while no fault was active, although earlier and later ones arrived", count(*messages, "message")),
-    fix: "`at_most_once` allows that. If only a fault should lose messages, look for a consumer or a connection that stays broken";
+    fix: "If only faults should lose messages, look for a consumer or a connection that stays broken";
 
-    /// The workload has `may_lose` or `at_most_once`, which excuses some losses.
+    /// `may_lose` or `at_most_once` excuses some losses.
     Note "weaker-promise" WeakerPromise { promise: AllowedLoss, excused: u64, acknowledged: u64 }
     => ("checked: {}. {excused} of {acknowledged} {}", promise.promise(), promise.unit()),
-    fix: "Without that key, nothing may be lost";
+    fix: "Remove that key to forbid all losses";
 
-    /// The workload has operations of its own, but no program that checks their results.
+    /// Nothing checks the results of your own operations.
     Warning "operations-unchecked" OperationsUnchecked { names: Vec<String> }
     => ("nothing checks the results of {}", quoted(names, '`')),
     fix: "Add a `check` program to `invariants`";
@@ -376,10 +376,10 @@ diagnostics! {
     => ("no operation succeeded"),
     fix: "Check the client against the errors in a run's history";
 
-    /// Fewer than half of the operations outside the sweep and the list of situations succeeded, and nothing was violated.
+    /// Fewer than half of the operations succeeded.
     Warning "few-successes" FewSuccesses { percent: u64 }
     => ("only {percent} % of the operations succeeded, so this proves little"),
-    fix: "If your own `faults` keep the cluster down, raise `every` and lower `lasts`. If clients begin too early, add `ready`. `--keep` saves the errors in each history. If you wrote a client program, it must respond with `ok` to each regular result";
+    fix: "If your `faults` keep the cluster down, raise `every` and lower `lasts`. If clients begin too early, add `ready`. `--keep` saves each history with its errors";
 
     /// The workload has no clients, tests or assertions.
     Warning "no-clients" NoClients
@@ -391,67 +391,67 @@ diagnostics! {
     => ("errors in logs in {}: {first}", count(*runs, "run")),
     fix: "Handle the error, or name it in `logged_crashes: { allow: [REGEX] }`";
 
-    /// In an unknown run, chaos or a node waited so long for a CPU that a slow response proves nothing.
+    /// An inconclusive run was starved of CPU time.
     Warning "overloaded" Overloaded
     => ("some runs are unknown, and they waited for a CPU"),
     fix: "Stop other programs, or run fewer clusters at once with `-j`";
 
-    /// A cluster served only after its deadline, but load from outside the run had kept it waiting for that long.
+    /// A cluster recovered after its deadline, but only because other programs or runs took the CPUs.
     Warning "late-under-load" LateUnderLoad
     => ("some runs recovered after their deadline while other programs or runs took the CPUs"),
     fix: "Stop other programs, run fewer clusters at once with `-j`, or use `--exact`";
 
-    /// A program is linked statically, has cleared its variables or has a second stream such as `/dev/stdout`, so chaos could not make it flush each line.
+    /// chaos could not make a program flush each log line, for example because it is statically linked.
     Warning "log-buffered" LogBuffered { program: String }
     => ("`{program}` may keep its output in a buffer, where the patterns for its log do not see it"),
-    fix: "Add `terminal: true` to the target, and put no pipe behind that program. If it flushes by itself, add `terminal: false`";
+    fix: "Add `terminal: true` to the target, and do not pipe the program's output. If the program flushes each line, add `terminal: false`";
 
-    /// Locks were refused between their release and the end of their lease, and none was granted in that time.
+    /// Released locks stayed unavailable until their lease expired.
     Warning "release-ignored" ReleaseIgnored
     => ("no `release` freed its lock: only the end of a lease did"),
-    fix: "Check the server's release, and that the client sends the owner that it expects";
+    fix: "Check the server's `release`, and that the client sends the right owner";
 
-    /// Some time after the faults of a run, the system did a burst of work at less than a quarter of its rate in the same run without faults.
+    /// After the faults, throughput was below a quarter of that in the same run without faults.
     Warning "throughput-lost" ThroughputLost { factor: u64, before: u64, after: u64, run: u64 }
     => ("after the faults of run {run} the system did {after} operations a minute, and without them {before}, which is {factor} times as many"),
-    fix: "Look for workers or connections that a fault has ended, and that nothing replaces";
+    fix: "Look for workers or connections that were lost in a fault and never replaced";
 
-    /// The crashes of an accepted id were at different lines of one function, so they may have different causes.
+    /// One accepted id covers crashes at different lines of a function.
     Warning "accepted-crash-varies" AcceptedCrashVaries { id: String, sites: Vec<String> }
     => ("the accepted `{id}` has covered crashes at {}", listed(sites)),
-    fix: "Check each of them. A function or an error class of its own gives a crash another id";
+    fix: "Check each crash. A function or an error class of its own gives a crash another id";
 
-    /// An accepted crash has only an exit status, or only a file and a standard message of Rust.
+    /// An accepted crash has too little detail to identify it, such as only an exit status.
     Warning "accepted-crash-unspecific" AcceptedCrashUnspecific { id: String }
     => ("the accepted `{id}` says too little to be told from other crashes"),
     fix: "Let the program print its error or a stack trace, for Rust with `RUST_BACKTRACE=1`, and accept the new id";
 
-    /// A saved failure no longer occurs, but its test or operations did not succeed, or `--budget` ended its trials.
+    /// A saved failure no longer occurs, but its test or operations did not succeed, or `--budget` expired.
     Warning "fix-unverified" FixUnverified { failure: String, reason: String }
     => ("the fix of `{failure}` is not verified: {reason}"),
     fix: "Restore what is missing, or raise `--budget`. If the failure no longer applies, delete it from regressions.jsonl";
 
-    /// A counterexample was verified outside the folder of its campaign, which has the workload.
+    /// `--verify` tried no new runs, because the counterexample is outside its campaign's folder.
     Warning "no-new-runs" NoNewRuns
     => ("no new runs were tried, so half a fix may have passed"),
     fix: "Verify it inside the folder of its campaign, or run a new campaign as well";
 
-    /// A trial about one finding showed a failure that no run of the campaign has.
+    /// While investigating one finding, chaos found and saved a different failure.
     Warning "trial-failed" TrialFailed { id: String, folder: PathBuf }
     => ("a trial showed another failure, `{id}`, and is saved in `{}`", folder.display()),
-    fix: "Pass that folder to `chaos open` or `chaos shrink`";
+    fix: "Pass its folder to `chaos open` or `chaos shrink`";
 
-    /// `regressions.jsonl` has failures of this workload that were found in another mode.
+    /// `regressions.jsonl` has failures that were found in another mode.
     Warning "regressions-skipped" RegressionsSkipped { failures: u64, world: WorldKind }
     => ("skipped {} in regressions.jsonl, found {}", count(*failures, "saved failure"), mode(*world)),
     fix: "Run the workload in that mode too";
 
-    /// A saved failure passes, but the workload has changed, so its plan did not run.
+    /// A saved failure was not tested, because the workload has changed.
     Warning "regression-changed" RegressionChanged { seed: u64 }
     => ("the saved failure of seed {seed} was not tested, because the workload has changed"),
     fix: "Delete it from regressions.jsonl, and search for it again with `--keep-regressions`";
 
-    /// `regressions.jsonl` has failures of a workload that no file beside it defines.
+    /// `regressions.jsonl` has failures of a workload that no longer exists beside it.
     Warning "regressions-orphaned" RegressionsOrphaned { workload: String }
     => ("skipped the failures of `{workload}` in regressions.jsonl, because no workload has that name"),
     fix: "If the workload was renamed, change `workload` in those lines; otherwise delete them";
@@ -466,12 +466,12 @@ diagnostics! {
     => ("{detail}"),
     fix: "Check whether the project depends on that (`chaos help compose`)";
 
-    /// `chaos test` found no kernel for exact runs, so it only repeated the command in real time.
+    /// `chaos test` found no kernel for exact runs, so it ran in real time.
     Warning "no-kernel" NoKernel
     => ("the tests ran in real time, so no schedule, clock or other dimension was varied, and failures will not reproduce"),
-    fix: "Build the kernel of exact runs with `chaos kernel`, or ask for such runs with `--real-time`";
+    fix: "Build the kernel with `chaos kernel`, or pass `--real-time`";
 
-    /// In real time, a node or a command wrote to the working directory. Only its own run sees that, and no disk fault reaches it.
+    /// A run wrote to its private copy of the working directory.
     Note "files-written" FilesWritten { path: String }
     => ("runs wrote to the working directory, for example `{path}`. Your files are unchanged, and a saved run has its own in `written/`"),
     fix: "Keep a node's data in `$CHAOS_DATA`, which disk faults reach. `--keep` saves every run";
@@ -481,127 +481,127 @@ diagnostics! {
     => ("{detail}"),
     fix: "Allow user namespaces, or use `--exact`";
 
-    /// A job of `--on` may have used other programs or files than the submitting machine has.
+    /// A job of `--on` may have used different programs or files than your machine.
     Warning "cluster-differs" ClusterDiffers { differences: Vec<String> }
     => ("on the cluster, {}", listed(differences)),
     fix: "Install the same files on both sides, or check that the test does not depend on them (`chaos help clusters`)";
 
-    /// `chaos merge` did not get all shards. It exits like an interrupted campaign.
+    /// `chaos merge` did not get all shards. It exits with 130 unless it finds a violation.
     Warning "shards-missing" ShardsMissing { detail: String }
     => ("{detail}"),
     fix: "Merge again with all shards";
 
-    /// A resumed or merged campaign has a warning that an older release stored without a code.
+    /// An older release stored this warning without a code.
     Warning "older-release" OlderRelease { text: String }
     => ("{text}"),
-    fix: "A new campaign gives the code of this warning";
+    fix: "Run a new campaign to get the code";
 
-    /// Unmodified programs were restarted, but lost no power. A killed process keeps what it has written.
+    /// Nodes were killed but never lost power, so unflushed writes survived.
     Note "fsync-untested" FsyncUntested
     => ("fsync was not tested, because a kill loses nothing that was written"),
     fix: "Add `power-cut` to `faults`, or set `default_faults: thorough`";
 
-    /// A client program exited, hung or printed no valid response during an operation, whose outcome is then unknown. chaos started it again.
+    /// chaos restarted a client program that exited, hung or printed an invalid response.
     Note "client-restarted" ClientRestarted { error: String }
     => ("{}", chaos_text::text::shortened(error, 300)),
     fix: "Catch that error in the client, and respond with `info` or `fail`";
 
-    /// Client processes took most of the CPU time of a run. In exact runs the share is that of system calls.
+    /// Clients took most of a run's CPU time (in exact runs, most of its system calls).
     Note "costly-clients" CostlyClients { percent: u64, processes: u64 }
     => ("clients took {percent} % of the CPU time of a run, in {processes} processes"),
-    fix: "Lower `rate`, or keep the client running: an interactive one needs `console: true`, and none should exit or hang after an error";
+    fix: "Lower `rate`, or keep the client running between requests, as with `console: true`";
 
-    /// More can be checked of your server, with the keys in parentheses.
+    /// chaos could check more if the workload had the keys that this note lists.
     Note "not-checked" NotChecked { items: Vec<String> }
     => ("not checked: {}", items.join("; ")),
-    fix: "Add the keys of what your system promises. `checks` replaces the defaults, so list those too";
+    fix: "Add the keys for what your system promises. `checks` replaces the default properties, so list those too";
 
-    /// In some runs `transfers` or `lock-liveness` had nothing to check, mostly because of operations with an unknown outcome.
+    /// In some runs, `transfers` or `lock-liveness` had nothing to check.
     Note "partly-checked" PartlyChecked { property: Property, skipped: u64, runs: u64 }
     => ("`{property}` had nothing to check in {skipped} of {runs} runs"),
     fix: "List responses that certainly changed nothing in `refused`, or use shorter runs";
 
-    /// The control that wipes all nodes had no verdict on the data, mostly because the cluster does not start without its files.
+    /// chaos wiped all nodes to test the checks, but that run was inconclusive.
     Note "loss-untested" LossUntested { reason: String }
     => ("a control could not show that the checks notice a loss of data: {reason}"),
     fix: "Let nodes create their schema when they start with an empty directory";
 
-    /// Two running nodes led at once. Many elections allow that during a partition, so it is no violation by default.
+    /// Two nodes led at once, which is allowed by default.
     Note "leader-overlap" LeaderOverlap { time: Nanos, nodes: Vec<String>, run: u64 }
     => ("the longest overlap of running leaders was {}: {} in run {run}", span(*time), nodes.join(" and ")),
     fix: "To forbid that, add `one-leader` to `checks`";
 
-    /// An `acquire` returned false although nobody held the lock. Many correct try-locks do that.
+    /// An `acquire` returned false although nobody held the lock.
     Note "needless-refusal" NeedlessRefusal
     => ("a lock was refused while it was free"),
     fix: "That is safe. If your locks never expire, `linearizable` in `checks` forbids it";
 
-    /// The final reads showed all writes only when they were repeated. The workload has no `settle`, so it is valid.
+    /// The final reads showed all writes only when repeated.
     Note "late-convergence" LateConvergence { time: Nanos }
     => ("the nodes took up to {} after the last fault to converge", span(*time)),
     fix: "Set `settle` to enforce a limit";
 
-    /// `availability` or `leadership` missed the default of `failover`, which is no deadline for unmodified programs.
+    /// A failover took longer than the default of `failover`.
     Note "late-failover" LateFailover { limit: Nanos }
     => ("a failover took longer than {}, or did not happen before its fault ended", span(*limit)),
     fix: "Set `failover` to enforce a limit";
 
-    /// A cluster did not serve, and these nodes had exited, did not listen, or had logged an error. Each has that error or its last lines.
+    /// While the cluster did not serve, these nodes had exited, did not listen, or had logged an error.
     Note "suspect-nodes" SuspectNodes { nodes: Vec<String> }
     => ("when a cluster did not serve, {}", nodes.join("; ")),
     fix: "Look for the cause in these nodes first";
 
-    /// Operations ended with a response that the client's rules do not cover. Each may or may not have happened.
+    /// No rule of the client explains some responses, so their outcomes are unknown.
     Note "unexplained-responses" UnexplainedResponses { operations: u64, commonest: String }
     => ("no rule explains the response to {}, so the outcome is unknown; most often: {commonest}", count(*operations, "operation")),
-    fix: "If its meaning is certain, add it to `ok`, `missing`, `redirect` or `refused` (`chaos help clients`)";
+    fix: "If a response's meaning is certain, add it to `ok`, `missing`, `redirect` or `refused` (`chaos help clients`)";
 
-    /// The campaign ended before its list of situations was done.
+    /// The campaign ended before it had tried its whole list of fault situations.
     Note "situations-left" SituationsLeft { tried: u64, total: u64, runs: u64, examples: Vec<String> }
     => ("tried {tried} of {total} situations; the rest takes about {}, and includes {}", count(*runs, "run"), examples.join("; ")),
     fix: "`-n auto` without `--budget` runs until the list is done";
 
-    /// The campaign has reached the end of its list of situations. That is no proof that the system is correct.
+    /// The campaign finished its list of fault situations.
     Note "situations-tried" SituationsTried { tried: u64, total: u64, examples: Vec<String> }
     => ("tried {tried} of {total} situations{}{}", if examples.is_empty() { "" } else { "; no run reached the others, such as " }, examples.join("; ")),
     fix: "Other seeds and longer campaigns try other timings, and may find more";
 
-    /// The largest amounts in a run with a verdict. A bug beyond them would have gone unnoticed.
+    /// The most writes and bytes, and the longest outage and idle time, that were tested.
     Note "amounts-tried" AmountsTried { writes: u64, #[serde(default)] megabytes: u64, outage: Nanos, idle: Nanos }
     => ("runs had up to {}", amounts(*writes, *megabytes, *outage, *idle)),
-    fix: "Amounts grow with the campaign, and a large `-n` or `--budget` goes beyond those of `-n auto`";
+    fix: "To test larger amounts, pass a large `-n` or `--budget`";
 
-    /// Keys of the workload, the mode or the program keep the search from trying some situations.
+    /// The workload, the mode or the program rules out a part of the search.
     Note "search-limited" SearchLimited { limits: Vec<String> }
     => ("{}", limits.join("; ")),
     fix: "The search varies only what a workload leaves out";
 
-    /// A fault sequence waited in vain for a reaction such as a failover. The workload does not promise it, so the run only ended early.
+    /// chaos waited in vain for a reaction that the workload does not require, such as a failover.
     Note "reaction-missed" ReactionMissed { runs: u64, first: String }
     => ("the system did not react in {}: {first}", count(*runs, "run")),
-    fix: "If it must, `await` the reaction in `steps`. With clients you can instead add `availability` to `checks` and state `failover`";
+    fix: "To require the reaction, `await` it in `steps`. With clients, you can instead set `failover` and add `availability` to `checks`";
 
-    /// The slowest recovery took longer than 3 s, or 30 s with containers. The workload has no deadline, so it is valid.
+    /// A recovery took longer than 3 s, or 30 s with containers.
     Note "late-recovery" LateRecovery { slowest: Recovery }
     => ("served again {} after the {} ended", span(slowest.time), slowest.described()),
     fix: "Set `recovery` to enforce a limit";
 
-    /// An exact run had not recovered at the end of its wait, so chaos advanced the date by a day and waited again.
+    /// An exact run did not recover, so chaos advanced the date by a day and waited again.
     Note "date-advanced" DateAdvanced { stage: Stage, has_helped: bool }
     => ("{} {}", if *has_helped { "only a jump of the date by a day ended the wait for" } else { "chaos advances the date by a day, and waits again for" }, stage.awaited()),
     fix: "Look for a long lease or ban, or set `recovery` to enforce a limit";
 
-    /// Runs in real time stopped waiting early, because an exact run or an earlier run had failed alike for the whole time.
+    /// Some runs stopped waiting early, because another run had waited in vain after the same failure.
     Note "wait-shortened" WaitShortened { limit: Nanos }
     => ("some runs stopped waiting early, because the same kind of failure lasted for all {} in another execution, in real or virtual time", span(*limit)),
-    fix: "With `--exact`, every run gets the whole time";
+    fix: "With `--exact`, every run waits for the whole time";
 
-    /// A time limit, an interruption or an error ended the trials of a finding. Its id, counterexample or rate may change with more.
+    /// chaos did not finish investigating a finding, so its id, counterexample or failure rate may change.
     Note "unfinished" Unfinished { step: Step, seed: u64, error: Option<String> }
     => ("{step} of run {seed} is unfinished{}", error.as_ref().map_or(String::new(), |error| format!(": {error}"))),
-    fix: "After an interruption or an error use `--resume`. If the time ran out, use `chaos shrink --time`. Only `--exact` without `--budget` has no time limit";
+    fix: "After an interruption or an error use `--resume`. If the time ran out, use `chaos shrink --time`";
 
-    /// A verification takes only `target` and `accept` from the present workload, because a weaker test is no fix.
+    /// The verification of a fix ignores changes to the workload, except in `target` and `accept`.
     Note "stored-workload" StoredWorkload { detail: String }
     => ("{detail}"),
     fix: "Run a new campaign to test the whole present workload";
@@ -609,34 +609,34 @@ diagnostics! {
     /// `chaos test --real-time` only repeats the command.
     Note "nothing-varied" NothingVaried
     => ("the tests ran in real time, so no schedule, clock or other dimension was varied, and failures will not reproduce"),
-    fix: "Leave out `--real-time` to vary them";
+    fix: "Leave out `--real-time` to vary schedules and clocks";
 
-    /// `chaos test -- cargo test` does not run doctests, because they are compiled each time that they run.
+    /// `chaos test -- cargo test` does not run doctests.
     Note "doctests-left-out" DoctestsLeftOut
     => ("doctests are left out, because they are compiled each time that they run"),
     fix: "Run them with `cargo test --doc`";
 
-    /// Runs were unknown only because the machine stalled, so they were executed again with few others. Both executions are checked and saved.
+    /// Runs were repeated because a stall of the machine made them inconclusive.
     Note "repeated-after-stall" RepeatedAfterStall { runs: u64 }
     => ("{} had no verdict because the machine stalled, and {} executed again", count(*runs, "run"), if *runs == 1 { "was" } else { "were" }),
-    fix: "If there are many, stop other programs or lower `-j`, because a stall can hide a missed time limit";
+    fix: "If this is frequent, stop other programs or lower `-j`";
 
-    /// A campaign of an earlier release has repeated a late run, and stored only the second execution.
+    /// An earlier release repeated a late run, and stored only the second execution.
     Note "repeated-alone" RepeatedAlone
     => ("some runs recovered late while they waited for a CPU, so they were repeated alone"),
     fix: "A new campaign keeps every execution";
 
-    /// A test of `chaos test` passed in no exact run. The guest has its own kernel, clock and environment, and no network.
+    /// A test failed in every exact run, perhaps because such runs have their own kernel and no network.
     Note "always-fails" AlwaysFails { tests: Vec<String> }
     => ("{} failed in every run, so the cause may be the guest of exact runs", if tests.is_empty() { "the command".to_owned() } else { quoted(tests, '`') }),
     fix: "To find out, run `chaos test --real-time -n 1 -- COMMAND`, and the command by itself";
 
-    /// An accepted id would also cover other failures: it names a test with subtests, or a crash as earlier releases did.
+    /// An id in `accept` also covers other failures, such as those of subtests.
     Note "accepted-id-wide" AcceptedIdWide { id: String, narrower: Vec<String> }
     => ("the accepted `{id}` is wider than today's ids; it has covered {}", quoted(narrower, '`')),
     fix: "Replace it in `accept` by the narrower ids";
 
-    /// In a violated run, no node exchanged a packet with another or used the shared drive.
+    /// In a run with a violation, the nodes never communicated.
     Note "nodes-unconnected" NodesUnconnected { nodes: u16 }
     => ("the {nodes} nodes never talked to each other, but clients took them for one system"),
     fix: "For a single server write `nodes: 1`, because the default is 5. Otherwise check the addresses of their peers";

@@ -22,149 +22,133 @@ pub(super) struct File {
     pub(super) name: Option<String>,
     /// The purpose of the workload, in one line.
     pub(super) about: Option<String>,
-    /// The modes in which its result holds, such as `[sim]`. `chaos run` refuses the others. Without any, it runs in all that its target allows.
+    /// The only modes in which `chaos run` accepts this workload, such as `[sim]`: by default all that the target
+    /// supports.
     #[serde(default)]
     pub(super) modes: Vec<Mode>,
     /// The system under test.
     #[schemars(with = "TargetFile")]
     pub(super) target: Option<Spanned<TargetFile>>,
-    /// The number of nodes: 1 to 25, 5 by default, and 1 for an `image`. Wherever a list can replace a number, each seed samples one value.
+    /// The number of nodes: 1 to 25, 5 by default, and 1 for an `image`. If this or another number is a list, each seed
+    /// samples one value.
     #[schemars(with = "Option<OneOf<u16>>")]
     pub(super) nodes: Option<Spanned<OneOf<String>>>,
-    /// The number of clients that work at once: 1 to 100, 5 by default.
+    /// The number of concurrent clients: 1 to 100, 5 by default.
     #[schemars(with = "Option<OneOf<u16>>")]
     pub(super) clients: Option<Spanned<OneOf<String>>>,
-    /// For how long clients work and faults are injected: by default 2500ms (8s with containers), plus the time of long faults.
-    /// With this key, a campaign has no fault sequences, which take as long as the system needs to react.
+    /// How long clients work and faults are injected: by default 2500ms (8s with containers), plus the time of long
+    /// faults. Setting it limits the search (`chaos help search`).
     pub(super) duration: Option<Spanned<Time>>,
-    /// The rate at which all clients together start operations: 150/s by default, and 30/s with containers or a `command` client. Without
-    /// this key, the clients of unmodified programs slow down during a long fault.
+    /// The total rate at which clients start operations: 150/s by default, and 30/s with containers or a `command`
+    /// client.
     #[schemars(with = "Option<OneOf<Rate>>")]
     pub(super) rate: Option<Spanned<OneOf<String>>>,
-    /// The number of keys that clients share: 1 to 10000, 3 by default. Without this key, some runs of an unmodified
-    /// key-value store get up to 60 more, which are seldom overwritten. Your own `consensus` gets 40, two at a time.
+    /// The number of keys that clients share: 1 to 10000, 3 by default, and 40 for `api: consensus`. Without this
+    /// setting, some runs of a key-value store add up to 60 keys.
     #[schemars(with = "Option<OneOf<u16>>")]
     pub(super) keys: Option<Spanned<OneOf<String>>>,
-    /// How many of the keys clients use at a time: all by default. With fewer, they move from the first keys to the
-    /// last during the run. So they compete for keys that are new, and old keys keep their values until the end.
+    /// How many keys are in use at a time: all by default. With fewer, clients move on to new keys during the run.
     #[schemars(with = "Option<u16>")]
     pub(super) hot_keys: Option<Spanned<String>>,
-    /// The operations with their weights: an operation of weight 20 is chosen twice as often as one of
-    /// weight 10. The target's own by default. A client program or rules may also get operations that no API has.
+    /// The operations with their relative weights, such as `{ get: 2, put: 1 }`: the target's own by default.
     pub(super) operations: Option<Spanned<OneOf<BTreeMap<String, u32>>>>,
-    /// Pads the values of `put`, `cas` and `enqueue` with letters, to various sizes up to this one: 0B to 1MB. Without this
-    /// key, some exact runs have values up to the size that the program accepts. `0B` keeps them plain numbers.
+    /// Pads the values of `put`, `cas` and `enqueue` to various sizes up to this one: 0B to 1MB. By default only some
+    /// exact runs pad values.
     pub(super) max_value_size: Option<Spanned<ValueSize>>,
-    /// The timeouts of clients. For a server of your own the defaults grow if its first responses are slow.
+    /// The timeouts of clients: by default `{ attempt: 300ms, operation: 1s }`, or longer if your server's first
+    /// responses are slow.
     #[serde(default)]
     pub(super) timeouts: TimeoutsFile,
-    /// How often a client repeats a write whose outcome is unknown, with the same `${request_id}`: 0 to 100, 0 by
-    /// default. The history has one operation, so a write that takes effect twice is a violation.
+    /// How many times a client resends a write whose outcome is unknown, with the same `${request_id}`: 0 to 100, 0 by
+    /// default.
     #[schemars(with = "Option<u16>")]
     pub(super) retries: Option<Spanned<String>>,
-    /// Whether each client stays with one node, as in Jepsen: the first with n1, the second with n2, and so on. A redirect
-    /// then ends its operation. By default clients follow redirects, and move on when a node does not serve.
+    /// Whether each client stays with one node, as in Jepsen. By default clients follow redirects, and try another node
+    /// if theirs does not serve.
     #[serde(default)]
     pub(super) sticky: bool,
-    /// Whether nodes see four CPUs, and their threads are preempted between instructions, slowed and stalled, as in
-    /// `chaos test`: false by default. The workload then gets exact runs.
+    /// Whether nodes get four CPUs, and their threads are preempted between instructions: false by default. True
+    /// implies `--exact`.
     pub(super) preemption: Option<bool>,
-    /// The links between nodes outside faults: fast and without loss by default.
+    /// The behaviour of links while no fault is active: fast and lossless by default.
     #[serde(default)]
     pub(super) network: LinksFile,
-    /// The faults to inject, again and again. Attention: without this key `kill`, `pause`, `links`
-    /// and `partition` are injected, or more: see `default_faults`. `faults: []` turns all faults off.
+    /// The faults to inject repeatedly: by default `kill`, `pause`, `links` and `partition`, or more (see
+    /// `default_faults`). `faults: []` turns all faults off.
     pub(super) faults: Option<Vec<Spanned<FaultFile>>>,
-    /// The faults of a workload without `faults`: `basic` by default, and `extended` with containers. Beside `faults` it
-    /// adds those kinds that are not listed there. Without both keys, the search also tries a few other faults, such as a
-    /// full disk in exact runs.
+    /// A predefined set of faults (`chaos help faults`): `basic` by default, and `extended` with containers.
     pub(super) default_faults: Option<DefaultFaults>,
-    /// A script instead of random faults: what happens step by step, and what must be seen. With a
-    /// script there are no other clients unless `clients` is set, and `duration` is a limit: 120s by
-    /// default, or a minute more than all waits.
+    /// A script that replaces the random faults. Background clients then run only if you set `clients`. `duration`
+    /// becomes the script's time limit: 120s by default, or a minute more than all its waits.
     pub(super) steps: Option<Spanned<Steps>>,
-    /// Whether each seed samples which faults are on, their frequency and duration, and how late
-    /// messages get (swarm testing): true by default. It also samples some of the target's settings that
-    /// are not in `options`. With false all faults are injected as written.
+    /// Whether each seed samples which faults are on, how often they occur and how long they last (swarm testing): true
+    /// by default. Seeds then also vary some of the target's `options`, unless the workload sets them.
     pub(super) swarm: Option<bool>,
-    /// The last part of the duration, in which clients work but no fault is injected: 0s by default.
+    /// The last part of `duration`, in which clients work without faults: 0s by default.
     pub(super) calm: Option<Spanned<Time>>,
-    /// The operation that reads a key at the end, and shows that the cluster serves: the target's own
-    /// by default.
+    /// The operation for the final reads: the target's own by default.
     pub(super) read: Option<Spanned<String>>,
-    /// How soon after the last fault the cluster must serve again. Without this key, unmodified programs
-    /// have no deadline: chaos waits for up to 6 minutes, and reports the time. Rust protocols, and the defaults that
-    /// derive from this key, use 3s, or 30s with containers. Long times in a protocol's `options` extend that.
+    /// How soon after the last fault the cluster must serve again. By default unmodified programs have no deadline, and
+    /// chaos waits about 6 minutes for them. Rust protocols, and defaults that derive from this key, use 3s (30s with
+    /// containers).
     pub(super) recovery: Option<Time>,
-    /// Whether nodes die one after the other at the end of a run, until only a majority is left. The
-    /// cluster must serve again within `recovery` after each death. So a node that no longer takes
-    /// part is found. True by default for targets that promise it (Raft, Multi-Paxos, Paxos, ZAB), and
-    /// false without faults. An unmodified program gets a drill in runs that have shown that it serves without those nodes,
-    /// unless `recovery` is set.
+    /// Whether a run ends by killing nodes one by one until a bare majority is left. The cluster must serve within
+    /// `recovery` after each kill. True by default for the built-in Raft, Multi-Paxos, Paxos and ZAB.
     pub(super) drill: Option<Spanned<bool>>,
-    /// Whether some runs end with a tour instead of the drill: one bare majority after the other must serve
-    /// while all other nodes are cut off. So each node in turn must catch up, vote and lead. One run in four
-    /// has it, or each if `swarm` is false. False by default.
+    /// Whether one run in four ends with a tour: one bare majority after another must serve while the other nodes are
+    /// cut off. False by default.
     pub(super) tour: Option<Spanned<bool>>,
-    /// How long after the last fault elections may continue, and nodes may differ. The final reads begin
-    /// then. 0s by default, 2s if each node responds with its local state, or what a Rust protocol states, which long times in
-    /// its `options` extend. With a weaker `consistency` it is a sixth of `recovery`, and at least 2s. For unmodified programs
-    /// the default is no deadline: chaos repeats the final reads for as long as it waits for a recovery.
+    /// The time between the last fault and the final reads: usually 0s by default. If you set it, nodes must have
+    /// converged by then. Otherwise an unmodified program has no such deadline.
     pub(super) settle: Option<Time>,
-    /// How soon a majority of nodes that is healthy and connected must have a leader while other faults
-    /// last, for the properties `availability` and `leadership`: a third of `recovery` by default. Without both keys, a
-    /// slower failover of an unmodified program is only reported.
+    /// How soon a healthy, connected majority must have a leader during a fault: a third of `recovery` by default. The
+    /// properties `availability` and `leadership` check it.
     pub(super) failover: Option<Time>,
-    /// For `api: lock`: how long an owner may rely on its lock after it has sent `acquire` or `renew`, from 100ms to 2m.
-    /// Without this key a lock never expires. The default `duration` and faults grow with it.
+    /// For `api: lock`: how long a lock is valid after its owner has sent `acquire` or `renew`, from 100ms to 2m. By
+    /// default locks never expire.
     pub(super) lease: Option<Spanned<Time>>,
-    /// For a store that writes behind: a crash may lose the operations of this last time, such as `200ms`. Losing more
-    /// violates `linearizable`.
+    /// For a store that flushes asynchronously: a crash may lose the writes of this period before it, such as `200ms`.
     pub(super) may_lose: Option<Spanned<Time>>,
-    /// For a queue or `submit`: whether it may lose messages. It must then deliver none twice, and new ones must
-    /// arrive after the faults. False by default.
+    /// Whether a queue or a `submit` API may lose messages: false by default. With true, it must never deliver a
+    /// message twice.
     pub(super) at_most_once: Option<Spanned<bool>>,
-    /// A property that the workload violates on purpose, to demonstrate a known weakness. The campaign
-    /// fails if no run violates it.
+    /// A property that the workload violates on purpose. The campaign fails if no run violates it.
     #[schemars(with = "Option<PropertySchema>")]
     pub(super) expect: Option<Spanned<Property>>,
-    /// Findings that do not fail the campaign: the id of each, with the reason why it is accepted.
+    /// Findings that do not fail the campaign. Maps the id of each to your reason for accepting it.
     #[serde(default)]
     #[schemars(with = "std::collections::BTreeMap<String, String>")]
     pub(super) accept: std::collections::BTreeMap<String, Spanned<Option<String>>>,
-    /// The codes of warnings that are accepted for this workload, such as `fault-left-out`. Reports list them as
-    /// notes, and `--deny-warnings` ignores them.
+    /// The codes of warnings that `--deny-warnings` ignores, such as `fault-left-out`. Reports list them as notes.
     #[serde(default)]
     #[schemars(with = "Vec<String>")]
     pub(super) allow_warnings: Vec<Spanned<String>>,
     /// The sequential specification of the history: the target's own by default.
     pub(super) model: Option<Spanned<String>>,
-    /// What reads must return: `linearizable` by default. For caches and read replicas: `eventual`, `read-your-writes`,
-    /// `monotonic-reads`, or a list of those. The last two include `eventual`.
+    /// The consistency model of reads: `linearizable` by default. Weaker models are `eventual`, `read-your-writes` and
+    /// `monotonic-reads`.
     #[schemars(with = "Option<OneOf<String>>")]
     pub(super) consistency: Option<Spanned<OneOf<String>>>,
-    /// The properties to check: the target's own by default. `steps` always add `script`.
+    /// The properties to check: the target's own by default.
     #[schemars(with = "Option<Vec<PropertySchema>>")]
     pub(super) checks: Option<Vec<Property>>,
-    /// Whether a crash in the log of a node that keeps running violates `no-crash`, such as a panic of one
-    /// thread or a sanitizer report: true by default. With false it is only a warning. `{ allow: [REGEX] }`
-    /// ignores those whose message or stack trace matches.
+    /// Whether a logged crash, such as a panic of one thread, violates `no-crash` although the node keeps running: true
+    /// by default. `{ allow: [REGEX] }` ignores crashes whose message or stack trace matches.
     pub(super) logged_crashes: Option<Spanned<LoggedCrashes>>,
-    /// Rules of your own. With this key, the property `invariants` is checked.
+    /// Your own rules, which the property `invariants` checks.
     #[serde(default)]
     #[schemars(with = "Vec<Invariant>")]
     pub(super) invariants: Vec<Spanned<Invariant>>,
-    /// All reasons for which nodes may refuse an operation: regular expressions, each with what such a reason
-    /// claims. With this key, the property `refusals` is checked.
+    /// Regular expressions for all reasons that nodes may give for refusing an operation. The property `refusals`
+    /// checks them (`chaos help invariants`).
     #[schemars(with = "Option<Refusals>")]
     pub(super) refusals: Option<Spanned<Refusals>>,
-    /// Settings that belong together. Each seed samples one variant, whose keys replace those of the workload.
-    /// `{}` is the workload as it is.
+    /// Alternative sets of keys. Each seed samples one set, which overrides the keys of the workload.
     #[serde(default)]
     pub(super) variants: Vec<VariantFile>,
-    /// The most changes of leader per minute that the property `stability` allows: 60 by default.
+    /// The maximum number of leader changes per minute, for the property `stability`: 60 by default.
     pub(super) leader_changes: Option<u32>,
-    /// The most messages that nodes may send to each other for an operation, on average. With this key, the property `efficiency` is checked.
+    /// The limit on the mean number of messages between nodes per operation, which the property `efficiency` checks.
     pub(super) messages_per_operation: Option<u32>,
 }
 

@@ -37,21 +37,20 @@ pub(super) enum TargetFile {
 #[derive(Debug, Default, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct TargetSettings {
-    /// The target's name. `chaos list` prints all names.
+    /// The name of a built-in target (see `chaos list`).
     name: Option<Spanned<String>>,
-    /// For a server of your own, instead of `name`: the command that starts a node. A shell runs it
-    /// in the folder where chaos was started, with variables such as `CHAOS_NUMBER`, `CHAOS_IP`, `CHAOS_PORT`,
-    /// `CHAOS_PEERS` and `CHAOS_DATA` in its environment. `chaos run FILE -- COMMAND` takes its place.
+    /// The shell command that starts a node of your own server (`chaos help servers`). `chaos run FILE -- COMMAND`
+    /// overrides it.
     run: Option<Spanned<String>>,
-    /// Instead of `run`: a Compose file, or several of which later ones override earlier ones. Each service is a
-    /// role. Paths are relative to the workload, or else to the working directory.
+    /// Instead of `run`: a Compose file, or several that override each other in order. Paths are relative to the
+    /// workload, or else to the working directory.
     compose: Option<Spanned<OneOf<String>>>,
-    /// The service of the Compose project that clients talk to, or several that form a cluster. By default it is the
-    /// only one that publishes a port.
+    /// The Compose service that clients talk to, or several that form a cluster: by default the only service that
+    /// publishes a port.
     service: Option<Spanned<OneOf<String>>>,
     /// The profiles of the Compose project to enable.
     profiles: Option<Spanned<Vec<String>>>,
-    /// Services of the Compose project to leave out. Others do not wait for them, and cannot resolve their names.
+    /// Compose services to leave out. The other services do not wait for them.
     without: Option<Spanned<Vec<String>>>,
     /// The memory that all nodes and their files share in an exact run: 2GiB by default, or more for containers with limits.
     memory: Option<Bytes>,
@@ -59,89 +58,79 @@ pub(super) struct TargetSettings {
     disk: Option<Bytes>,
     /// The container image in which nodes run. Then `run` is optional, and replaces the image's entrypoint.
     image: Option<String>,
-    /// The directory with the Dockerfile of that image, such as `.`.
+    /// The directory with the Dockerfile of the nodes' image, such as `.`.
     build: Option<String>,
     /// What was read of the Compose project.
     #[serde(skip)]
     project: Option<(ComposePlan, Nanos)>,
     #[serde(skip)]
     own_operations: OwnOperations,
-    /// For a cluster that forms by joining. Its nodes start one after the other, and get arguments in `CHAOS_FIRST_BOOT`
-    /// when they start without data.
+    /// Starts the nodes one by one, for a cluster that forms by joining. A node without data gets extra arguments in
+    /// `CHAOS_FIRST_BOOT` (`chaos help jepsen`).
     first_boot: Option<Spanned<FirstBoot>>,
-    /// Whether the standard output of nodes is a terminal. Set it if their lines arrive late, or if your patterns are
-    /// for the format that they print on one.
+    /// Whether the standard output of nodes is a terminal. Set it if log lines arrive late.
     terminal: Option<bool>,
-    /// How clients talk to your server: a command that starts a client, `redis`, `maelstrom`, or rules
-    /// for HTTP. Without it, containers are only checked for crashes and health.
+    /// How clients talk to your server: the command of a client program, `redis`, `maelstrom`, or the rules below.
     client: Option<Spanned<ClientRules>>,
-    /// Commands and requests that run once for each boot, when all nodes have started: migrations, a new user, a login.
-    /// Clients get the cookies and the captured values.
+    /// Commands and requests that run once after all nodes have started, such as migrations or a login.
     setup: Option<Spanned<Vec<SetupStep>>>,
-    /// Instead of `client`: the project's own tests, such as `pytest tests/e2e`. What passes twice before the faults
-    /// must pass again after them. During the faults the command is the load.
+    /// Instead of `client`: your own test suite, such as `pytest tests/e2e`. A test that passes twice before the faults
+    /// must pass after them.
     tests: Option<Spanned<Suite>>,
-    /// The JUnit XML that `tests` or `test` writes, for a runner that chaos does not know: a path or a glob, such as
-    /// `build/**/*.xml`. The command passes only if it has written a test there.
+    /// A path or glob for the JUnit XML that `tests` or `test` writes. The command fails if that XML has no test.
     test_results: Option<Spanned<String>>,
-    /// The client API of your server: `kv` by default, and `submit` if a rule has that name. `chaos list` prints all of them.
-    /// With `none`, all `operations` are your own.
+    /// The client API of your server (see `chaos list`): `kv` by default, or `submit` if the client has a rule for
+    /// `submit`. With `none`, you define all `operations`.
     api: Option<Spanned<String>>,
-    /// A regular expression that matches the log line of a node of yours that becomes leader. Its
-    /// first group is the term.
+    /// A regular expression for the line that a node logs when it becomes leader. The first group is the term.
     leader: Option<Spanned<String>>,
-    /// A regular expression that matches the log line of a node that accepts a leader, which may be itself. Its first
-    /// group without a name is that leader's name or address, and a group `(?<term>…)` is the term.
+    /// A regular expression for the line that a node logs when it accepts a leader. The first unnamed group is the
+    /// leader's name or address.
     follows: Option<Spanned<String>>,
-    /// A regular expression that matches the log line of a node that no longer leads. Its first group is the new term.
+    /// A regular expression for the line that a leader logs when it steps down. The first group is the new term.
     steps_down: Option<Spanned<String>>,
-    /// Instead of log lines, or besides them: an HTTP request by which chaos asks each node who leads, ten times a second.
+    /// An HTTP request that asks each node for the leader, ten times a second.
     status: Option<Spanned<StatusRequest>>,
-    /// What your program calls its nodes: a template such as `node${index}`, or a list. A node's own is `CHAOS_NAME`.
+    /// Your program's names for its nodes: a list, or a template such as `node${index}`.
     names: Option<Spanned<NodeNames>>,
-    /// The format of each node in `CHAOS_PEERS` (the others) and `CHAOS_CLUSTER` (all): `${ip}:${port}` by default. It may
-    /// also have `${id}`, `${number}`, `${index}`, `${name}` and `${peer_port}`.
+    /// The format of each node in `CHAOS_PEERS` and `CHAOS_CLUSTER`: `${ip}:${port}` by default (`chaos help servers`).
     peers: Option<Spanned<Peers>>,
-    /// For nodes that find each other on 127.0.0.1: the port of each, as in `[8001, 8002, 8003]`, or a list of ports for
-    /// each, of which the first is for clients.
+    /// For nodes that find each other on 127.0.0.1: the port of each node, as in `[8001, 8002, 8003]`.
     localhost: Option<Spanned<Vec<LocalPorts>>>,
-    /// A regular expression that matches the log line of a node of yours that serves. Without it, the
-    /// response to a first read shows that.
+    /// A regular expression for the line that a node logs when it is ready. By default chaos waits for the response to
+    /// a first read.
     ready: Option<Spanned<String>>,
-    /// The port on which your server listens for clients, if it is fixed: by default chaos chooses one. Nodes get
-    /// it as `CHAOS_PORT`.
+    /// Your server's port for clients, if it is fixed. By default chaos chooses one, and passes it in `CHAOS_PORT`.
     port: Option<Spanned<u16>>,
-    /// How long a cluster of your server may take until it serves: 10s by default, and 60s with containers.
-    /// An exact run also waits up to six minutes for a node that does not listen yet.
+    /// How long your cluster may take to boot: 10s by default, and 60s with containers.
     patience: Option<Time>,
-    /// Who runs the nodes of your server, as they see it: `ordinary` for programs that refuse to run as root.
+    /// The user that nodes run as. Choose `ordinary` for programs that refuse to run as root.
     user: Option<User>,
-    /// The new version for the fault `upgrade`. Beside `run` it is a command. Beside `image` or `build` it is an image, or a
-    /// directory such as `./next` with its Dockerfile. Beside `compose` it is a file that overrides the project.
+    /// The new version for the fault `upgrade`: a command, an image or a Compose file (`chaos help operators`).
     upgrade: Option<String>,
     /// A command that prints the version of your server, for the report.
     version: Option<String>,
-    /// Variables that your nodes and client programs get from the environment of chaos, such as `[TOKEN]`.
+    /// Environment variables that chaos passes on to nodes and client programs, such as `[TOKEN]`.
     #[serde(default)]
     env: Vec<String>,
-    /// Regular expressions for log lines of your nodes, each with the promise that such a line gives:
-    /// `'at term (\d+)': term >= $1`. With this key, the property `promises` is checked.
+    /// Maps regular expressions for log lines to what a node promises by logging them: `'at term (\d+)': term >= $1`.
+    /// The property `promises` checks them.
     #[serde(default)]
     promises: BTreeMap<String, String>,
-    /// Instead of `run`, if nodes differ, such as app servers and their database. Clients talk to the first
-    /// role. The last role starts first.
+    /// Instead of `run`: groups of nodes that differ, such as app servers and their database. Clients talk to the first
+    /// role.
     roles: Option<Spanned<Vec<RolePlan>>>,
-    /// Instead of `client`: test templates in the convention of Antithesis. Either a directory with them, or whether
-    /// to run those in the images. By default those run if there are any. `clients` (3) and `rate` (3/s) apply to their commands.
+    /// Instead of `client`: a directory of Antithesis test templates, or whether to run the templates in the images. By
+    /// default chaos runs any that it finds there.
     templates: Option<Spanned<Templates>>,
     /// Instead of `run` and `client`: one command that must exit with 0.
     test: Option<Spanned<TestPlan>>,
-    /// A bug of the target to switch on. `chaos list` prints all of them.
+    /// A deliberate bug to turn on in the target (see `chaos list`).
     mutant: Option<Spanned<String>>,
-    /// A program that runs a node instead of chaos itself. Chaos appends the arguments
-    /// `node <target> --config <json>`. It gets only the settings that `options` names.
+    /// For a Rust protocol: a program that hosts each node in place of chaos. It gets the arguments
+    /// `node <target> --config <json>`, with only the settings in `options`.
     program: Option<Spanned<Vec<String>>>,
-    /// The target's own settings: see its README. Each seed samples one value of a list.
+    /// The target's own settings: see its README.
     #[serde(default)]
     #[schemars(with = "BTreeMap<String, serde_json::Value>")]
     options: BTreeMap<String, Spanned<Value>>,

@@ -49,11 +49,15 @@ fn diagnostics() -> String {
         [Verdicts](VERDICTS.md#no-evidence-no-pass) explains\nhow to gate on them. `chaos schema diagnostics` prints this page.\n"
         .to_owned();
     for (severity, heading, effect) in [
-        (Severity::Unknown, "Missing evidence", "A campaign without a violation exits with 2."),
+        (
+            Severity::Unknown,
+            "Missing evidence",
+            "With one of these, a campaign exits with 2 unless it found a violation.",
+        ),
         (
             Severity::Warning,
             "Warnings",
-            "They change the exit code only with `--deny-warnings`, and `allow_warnings` can name them.",
+            "With `--deny-warnings`, a warning counts as missing evidence unless `allow_warnings` lists it.",
         ),
         (Severity::Note, "Notes", "They never change the exit code."),
     ] {

@@ -6,8 +6,8 @@ use std::fmt::Write;
 const HEAD: &str = "\
 # Workload reference
 
-All keys of a workload file. [Workloads and campaigns](../guides/WORKLOADS.md) is the introduction. This page is printed by
-`chaos schema reference`.
+All keys of a workload file. [Workloads and campaigns](../guides/WORKLOADS.md) is the introduction, and the
+[glossary](GLOSSARY.md) defines the terms. `chaos schema reference` prints this page.
 ";
 
 /// The kinds of values that need an explanation.

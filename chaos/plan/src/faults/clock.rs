@@ -37,14 +37,13 @@ keys! {
     /// ends, which may set the date back. Its timeouts stay right (`CLOCK_MONOTONIC`). Real processes
     /// need x86-64 for this fault.
     pub struct ClockFile, lasts 500 ms {
-        /// The nodes whose clocks are faulty. Each injection samples a rule: by default `one`,
-        /// `minority`, `majority` or `leader`.
+        /// The affected nodes: `[one, minority, majority, leader]` by default.
         victims: Option<Victims>,
-        /// The kinds of skew. Each injection samples one: all but `back` by default.
+        /// The kinds of skew to sample from: all but `back` by default.
         kinds: Option<Spanned<Vec<SkewKind>>>,
-        /// How much faster or slower they run: 20% by default, 90% at most.
+        /// How much faster or slower clocks run: 20% by default, 90% at most.
         rate: Option<Spanned<Percent>>,
-        /// How far they jump: 500ms by default.
+        /// How far clocks jump: 500ms by default.
         jump: Option<Spanned<Time>>,
         /// How long a clock of kind `strobe` runs fast, and then slow: 20ms by default.
         period: Option<Spanned<Time>>,

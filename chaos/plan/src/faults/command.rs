@@ -25,17 +25,17 @@ pub const NO_HEAL_IN_CONTAINERS: &str = "with `restart`, `heal` runs while its n
 keys! {
     /// Runs a shell command for each victim: in its container, or else among the clients with the victim's variables.
     pub struct CommandFile, lasts 300 ms {
-        /// The command. The fault has an effect if it exits with 0. This key is required.
+        /// The shell command (required). The fault counts as effective if the command exits with 0.
         run: Option<Spanned<String>>,
-        /// The command that ends the fault, even if `run` failed. It is repeated until it exits with 0, so it must be
-        /// idempotent.
+        /// The command that ends the fault. It is repeated until it exits with 0, so it must be idempotent.
         heal: Option<Spanned<String>>,
-        /// Whether the victim may exit once `run` has started. After `lasts` it is killed if it still runs, and it starts again when
-        /// `heal` has succeeded.
+        /// Whether the victim may exit during the fault. If true, chaos kills the victim after `lasts`, runs `heal`,
+        /// and restarts the victim.
         restart: Option<bool>,
-        /// The nodes that it is about. Each injection samples a rule: `one` by default.
+        /// The nodes for which the command runs: `[one]` by default.
         victims: Option<Victims>,
-        /// The time limit of `run`, and of all attempts of `heal` together: 30s by default.
+        /// The time limit of `run`: 30s by default. `heal` has a separate limit of the same length, which all its
+        /// attempts share.
         timeout: Option<Time>,
     }
 }

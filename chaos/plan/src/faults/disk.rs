@@ -31,13 +31,11 @@ pub const POSIX_ONLY: &str = "posix-only";
 keys! {
     /// Injects disk faults. Third-party software notices only if it syncs what it writes.
     pub struct DiskFile, lasts 300 ms {
-        /// The nodes whose disks are faulty. Each injection samples a rule: by default `one`,
-        /// `minority` or `leader`.
+        /// The affected nodes: `[one, minority, leader]` by default.
         victims: Option<Victims>,
-        /// The kinds of faults. Each injection samples one: `slow`, `full` and `broken` by default, because few
-        /// systems are made to survive the others.
+        /// The kinds to sample from: `[slow, full, broken]` by default.
         kinds: Option<Spanned<Vec<TroubleKind>>>,
-        /// The time that a sync takes on a disk of kind `slow`: 20ms by default.
+        /// How long fsync takes on a `slow` disk: 20ms by default.
         sync: Option<Time>,
     }
 }

@@ -22,9 +22,9 @@ const VICTIMS: [NodeSpec; 2] = [NodeSpec::One, NodeSpec::All];
 keys! {
     /// Makes lookups of host names fail. It has an effect only if a node looks up a name meanwhile.
     pub struct DnsFile, lasts 500 ms {
-        /// The nodes whose lookups fail. Each injection samples a rule: by default `one` or `all`.
+        /// The affected nodes: `[one, all]` by default.
         victims: Option<Victims>,
-        /// How they fail. Each injection samples one: all by default.
+        /// The failures to sample from: both by default.
         kinds: Option<Spanned<Vec<DnsFailure>>>,
     }
 }

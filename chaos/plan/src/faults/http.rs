@@ -27,13 +27,13 @@ pub const KIND: Kind = Kind {
 keys! {
     /// Fails or delays requests in plain HTTP/1 between nodes. `from` is the caller, and `to` its dependency.
     pub struct HttpFile, lasts 500 ms, on links {
-        /// What happens to a request. Each injection samples one: all by default.
+        /// The kinds to sample from: all by default.
         kinds: Option<Spanned<Vec<HttpKind>>>,
-        /// The statuses of errors, from 400 to 599. Each injection samples one: 429, 500 or 503 by default.
+        /// The error statuses to sample from, between 400 and 599: `[429, 500, 503]` by default.
         statuses: Option<Spanned<Vec<u16>>>,
         /// How late a request or a response is: 2s by default.
         delay: Option<Time>,
-        /// The share of requests that are hit: 30% by default.
+        /// The share of requests that are affected: 30% by default.
         share: Option<Percent>,
     }
 }

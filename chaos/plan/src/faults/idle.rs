@@ -25,7 +25,7 @@ const LONGEST: Nanos = Nanos::from_secs(24 * 3600);
 #[derive(Debug, Default, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct IdleFile {
-    /// For how long: 1h by default, and 24h at most.
+    /// The idle time: 1h by default, and 24h at most.
     lasts: Option<Spanned<Time>>,
 }
 

@@ -24,8 +24,8 @@ keys! {
     /// Kills nodes. Third-party software loses only what it had not written: for it, a kill is no power
     /// cut.
     pub struct KillFile, lasts 300 ms {
-        /// The nodes to kill. Each injection samples a rule: by default `one`, `minority`,
-        /// `majority`, `all` or `leader`.
+        /// The nodes to kill: `[one, minority, majority, all, leader]` by default. Each injection samples one entry. An
+        /// entry may also name a node, role or service.
         victims: Option<Victims>,
     }
 }

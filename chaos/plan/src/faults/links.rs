@@ -24,9 +24,9 @@ keys! {
     /// Makes all links between nodes worse. Without any of the keys up to `bandwidth`, it does a bit of
     /// all but that.
     pub struct LinksFaultFile, lasts 500 ms, on links {
-        /// The delay that every message gets on top.
+        /// The extra delay of every message.
         delay: Option<Time>,
-        /// The most that a message is delayed beyond `delay`. Messages stay in order.
+        /// The maximum random delay on top of `delay`. Messages stay in order.
         jitter: Option<Time>,
         /// The share of messages that are lost.
         loss: Option<Percent>,
@@ -34,11 +34,10 @@ keys! {
         duplicate: Option<Percent>,
         /// The share of messages that are held back, so that later ones overtake them.
         reorder: Option<Percent>,
-        /// The rate of each link, such as `100kB/s`. Messages wait for it, and are lost if the queue is longer than 250ms.
+        /// The bandwidth of each link, such as `100kB/s`. Messages that would queue for over 250ms are lost.
         bandwidth: Option<Bandwidth>,
-        /// The longest time that a message is held back: 10ms by default. With `swarm`, some seeds
-        /// make it up to 16 times longer and hold back more messages, so that some arrive in a later
-        /// term. If there is no `reorder`, they make `jitter` longer.
+        /// The longest time that `reorder` holds a message back: 10ms by default. With `swarm`, some seeds multiply it
+        /// by up to 16.
         hold: Option<Time>,
     }
 }

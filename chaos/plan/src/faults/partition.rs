@@ -25,8 +25,7 @@ pub const KIND: Kind = Kind {
 keys! {
     /// Partitions the network.
     pub struct PartitionFile, lasts 500 ms, on links {
-        /// The shapes of partitions. Each injection samples one: by default every shape that the number of
-        /// nodes allows.
+        /// The shapes to sample from: by default all that the number of nodes allows.
         shapes: Option<Spanned<Vec<Spanned<Shape>>>>,
     }
 }

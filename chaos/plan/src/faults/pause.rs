@@ -19,8 +19,7 @@ pub const KIND: Kind = Kind {
 keys! {
     /// Pauses nodes.
     pub struct PauseFile, lasts 300 ms {
-        /// The nodes to pause. Each injection samples a rule: by default `one`, `minority` or
-        /// `leader`.
+        /// The nodes to pause: `[one, minority, leader]` by default.
         victims: Option<Victims>,
     }
 }

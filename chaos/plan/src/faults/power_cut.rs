@@ -31,8 +31,7 @@ keys! {
     /// Cuts the power of machines: what their nodes had not synced is lost. For third-party software only
     /// in exact runs.
     pub struct PowerCutFile, lasts 300 ms {
-        /// The nodes that lose power. Each injection samples a rule: by default `all`, `majority`,
-        /// `minority` or `leader`.
+        /// The affected nodes: `[all, majority, minority, leader]` by default.
         victims: Option<Victims>,
     }
 }

@@ -23,7 +23,7 @@ pub const KIND: Kind = Kind {
 keys! {
     /// Replaces containers of a Compose project, and keeps their volumes. The fault lasts at least until they have exited.
     pub struct RecreateFile, lasts 300 ms {
-        /// The containers to replace. Each injection samples a rule: `one` by default.
+        /// The containers to replace: `[one]` by default.
         victims: Option<Victims>,
     }
 }

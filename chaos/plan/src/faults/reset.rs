@@ -25,12 +25,11 @@ pub const KIND: Kind = Kind {
 keys! {
     /// Resets TCP connections of nodes, to other nodes and to clients.
     pub struct ResetFile, lasts 300 ms, on links {
-        /// The nodes whose connections are reset. Each injection samples a rule: by default `one`, `minority` or
-        /// `leader`.
+        /// The affected nodes: `[one, minority, leader]` by default.
         victims: Option<Victims>,
-        /// The share of segments with data at which their connection is reset: 10% by default.
+        /// The share of TCP data segments that trigger a reset: 10% by default.
         share: Option<Percent>,
-        /// Resets only connections between nodes, and at this stage instead.
+        /// Resets connections only at this stage, and only between nodes.
         at: Option<ResetStage>,
     }
 }

@@ -22,10 +22,9 @@ keys! {
     /// Slows nodes down. A real process runs for about a millisecond at a time, and is paused for
     /// the time of a step in between.
     pub struct SlowFile, lasts 500 ms {
-        /// The nodes to slow down. Each injection samples a rule: by default `one`, `minority`
-        /// or `leader`.
+        /// The affected nodes: `[one, minority, leader]` by default.
         victims: Option<Victims>,
-        /// The time that each step of such a node takes: 2ms by default.
+        /// How long a victim stalls at each step, which for a process is about 1ms of running: 2ms by default.
         step: Option<Time>,
     }
 }

@@ -23,11 +23,9 @@ pub const KIND: Kind = Kind {
 keys! {
     /// Slows down the links of some nodes.
     pub struct SlowLinkFile, lasts 500 ms {
-        /// The nodes whose links get slow. Each injection samples a rule: by default `one`,
-        /// `minority` or `leader`.
+        /// The affected nodes: `[one, minority, leader]` by default.
         victims: Option<Victims>,
-        /// The delay that every message gets on top: 20ms by default. With `swarm`, some seeds make it
-        /// up to 16 times longer.
+        /// The extra delay of every message: 20ms by default. With `swarm`, some seeds multiply it by up to 16.
         delay: Option<Time>,
     }
 }

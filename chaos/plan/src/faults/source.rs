@@ -120,11 +120,11 @@ macro_rules! keys {
             $(#[$about])*
             pub struct $name, lasts $lasts ms {
                 $($keys)*
-                /// Two services, roles or nodes, such as `[web, db]`: only their links are hit, in both directions.
+                /// Limits the fault to links between two victims, such as `[web, db]`.
                 between: Option<$crate::faults::source::Victims>,
-                /// Only the links from this service, role or node are hit.
+                /// Limits the fault to links from this victim.
                 from: Option<$crate::notation::Spanned<$crate::faults::source::Victim>>,
-                /// Only the links to this one are hit.
+                /// Limits the fault to links to this victim.
                 to: Option<$crate::notation::Spanned<$crate::faults::source::Victim>>,
             }
         }
@@ -148,12 +148,12 @@ macro_rules! keys {
         #[serde(deny_unknown_fields)]
         pub struct $name {
             $($keys)*
-            /// Delays a scheduled fault until this event. By default each injection samples
-            /// it, or waits for none if `swarm` is false.
+            /// The event that each injection waits for, such as `election`. By default chaos samples one, unless
+            /// `swarm` is false.
             when: Option<$crate::faults::When>,
             /// The mean time between two injections: 800ms by default.
             every: Option<$crate::notation::Spanned<$crate::notation::units::Time>>,
-            #[doc = concat!("The mean duration of the fault: ", $lasts, "ms by default, and in some runs of a swarm once for longer than the system's timeouts.")]
+            #[doc = concat!("The mean duration of the fault: ", $lasts, "ms by default.")]
             lasts: Option<$crate::notation::units::Time>,
         }
 

@@ -17,7 +17,7 @@ pub const KIND: Kind =
 keys! {
     /// Cuts TCP segments into pieces, by default on all links, those of clients too.
     pub struct SplitFile, lasts 500 ms, on links {
-        /// The share of segments with data that are cut: 50% by default.
+        /// The share of TCP data segments that are split: 50% by default.
         share: Option<Percent>,
     }
 }

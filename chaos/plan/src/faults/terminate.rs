@@ -25,9 +25,9 @@ const VICTIMS: [NodeSpec; 4] = [NodeSpec::One, NodeSpec::Minority, NodeSpec::All
 keys! {
     /// Shuts nodes down gracefully, and starts them again. The fault lasts at least until they have exited.
     pub struct TerminateFile, lasts 300 ms {
-        /// The nodes to shut down. Each injection samples a rule: by default `one`, `minority`, `all` or `leader`.
+        /// The affected nodes: `[one, minority, all, leader]` by default.
         victims: Option<Victims>,
-        /// Whether it is a rolling restart: each injection takes the next node, unless one is down. False by default.
+        /// Whether nodes restart in turn, one at a time: false by default.
         rolling: Option<bool>,
         /// The signal: by default the container's `stop_signal`, or else `SIGTERM`.
         signal: Option<Signal>,

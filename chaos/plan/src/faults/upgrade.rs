@@ -22,15 +22,13 @@ pub const KIND: Kind = Kind {
 keys! {
     /// Upgrades one more node, unless another one is down.
     pub struct UpgradeFile, lasts 100 ms {
-        /// Whether the node is shut down as by `terminate`, instead of being killed: by default only with `signal` or
-        /// `grace`.
+        /// Whether nodes shut down as in `terminate`. By default they are killed, unless `signal` or `grace` is set.
         graceful: Option<bool>,
         /// As in `terminate`.
         signal: Option<Signal>,
         /// As in `terminate`.
         grace: Option<Time>,
-        /// Whether the nodes return to their old version once all have the new one, and are then upgraded again: false by
-        /// default.
+        /// Whether a complete upgrade is rolled back and then repeated: false by default.
         rollback: Option<bool>,
     }
 }

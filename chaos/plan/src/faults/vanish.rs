@@ -21,7 +21,7 @@ pub const KIND: Kind = Kind {
 keys! {
     /// Kills nodes, and removes their host names meanwhile. In a Compose project every kill does that.
     pub struct VanishFile, lasts 300 ms {
-        /// The nodes to kill. Each injection samples a rule: by default `one` or `leader`.
+        /// The nodes to kill: `[one, leader]` by default.
         victims: Option<Victims>,
     }
 }

@@ -19,7 +19,7 @@ keys! {
     /// Kills nodes and deletes their files. A system loses data if all copies are wiped before it has made new
     /// ones, so give it time with `every`.
     pub struct WipeFile, lasts 300 ms {
-        /// The nodes to wipe. Each injection samples a rule: `one` by default.
+        /// The nodes to wipe: `[one]` by default.
         victims: Option<Victims>,
     }
 }

@@ -12,7 +12,7 @@ use serde::Deserialize;
 pub struct LinksFile {
     /// The delay of every message.
     pub delay: Option<Time>,
-    /// The most that a message is delayed beyond `delay`. Messages stay in order.
+    /// The maximum random delay on top of `delay`. Messages stay in order.
     pub jitter: Option<Time>,
     /// The share of messages that are lost.
     pub loss: Option<Percent>,
@@ -22,8 +22,7 @@ pub struct LinksFile {
     pub reorder: Option<Percent>,
     /// The longest time that a message is held back: 10ms by default.
     pub hold: Option<Time>,
-    /// Whether messages arrive in order and once, whatever faults say, as on a TCP connection: false by
-    /// default. It shows whether a protocol needs that.
+    /// Whether messages arrive in order and without duplicates despite faults, as with TCP: false by default.
     pub ordered: Option<bool>,
 }
 

@@ -35,10 +35,8 @@ impl Protocol {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct HttpRules {
-    /// The request of each operation: `GET /kv/${key}`. A body may follow the path: `${value}` by
-    /// default for PUT, POST and PATCH. A `cas` also has `${from}` and `${to}`. The response to `who` is a
-    /// list with the leader and a number that is new for each leader: `["n2", 7]`. The rule `create` makes the
-    /// object of a key, if the server chooses its `${id}`. A list of requests is one operation.
+    /// The HTTP request of each operation, such as `get: GET /kv/${key}`. A body may follow the path
+    /// (`chaos help clients`).
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub http: BTreeMap<String, Rule>,
     /// Instead of `http`, the line that each operation sends over TCP: `SET ${key} ${value}`.
@@ -47,42 +45,40 @@ pub struct HttpRules {
     /// Instead of `http`, the command that each operation runs, without a shell: `./kvctl ${address} get ${key}`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub command: BTreeMap<String, Rule>,
-    /// Whether the command stays open, and reads the `input` of one request after the other.
+    /// Whether the command keeps running, and reads the `input` of each request in turn.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub console: bool,
     /// Whether requests are sent over TLS. The server's certificate is not verified.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub https: bool,
-    /// The responses that mean that there is no such key: the status 404 by default. `''` is an empty value.
+    /// The responses which mean that the key does not exist: 404 by default. `''` matches an empty value.
     #[serde(default = "not_found")]
     pub missing: Matchers,
-    /// The responses that mean that the request was certainly not executed, now or later. None by
-    /// default, because a node may return 503 for a write that still happens.
+    /// The responses which guarantee that the request will never take effect: none by default.
     #[serde(default, skip_serializing_if = "Matchers::is_empty")]
     pub refused: Matchers,
-    /// Like `refused`, but the request is then sent to another node. The first group of a regular expression may name it.
+    /// Like `refused`, but the client then tries another node. The first group of a regular expression may name that
+    /// node.
     #[serde(default, skip_serializing_if = "Matchers::is_empty")]
     pub redirect: Matchers,
-    /// Where such a response names that node, by its name, number or address: `/leader`.
+    /// Where a `redirect` response names the node to try, such as `/leader`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub redirect_to: Option<Locator>,
-    /// The responses that mean that a `cas` or an `acquire` found another state, besides 412.
+    /// The responses, besides 412, which mean that a `cas` or an `acquire` found another state.
     #[serde(default, skip_serializing_if = "Matchers::is_empty")]
     pub mismatch: Matchers,
-    /// Whether 202 acknowledges a write, as that of a job queue does. By default its outcome is unknown.
+    /// Whether the status 202 acknowledges a write. By default the outcome of such a write is unknown.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub accepted: bool,
-    /// Headers of all requests, such as `Authorization: Bearer ${TOKEN}`, where `TOKEN` is a variable of the
-    /// environment in which chaos was started. A header with `${value}`, `${from}` or another part of an
-    /// operation is sent only with operations that have it. `${request_id}` is a UUID that all `retries` share.
+    /// Headers of all requests, such as `Authorization: Bearer ${TOKEN}`. `TOKEN` is a captured value or an environment
+    /// variable.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub headers: BTreeMap<String, String>,
-    /// Where a response has a read's result, such as `/value` or `VALUE (.*)`. By default it is the whole
-    /// body, or for `tcp` and `command` a line with nothing but a value.
+    /// Where a response has a read's result, such as `/value` or `VALUE (.*)`. For HTTP the default is the whole body.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub value: Option<Locator>,
-    /// What the body of each 2xx response must have to count as success, such as `{ /errors: null }` for GraphQL.
-    /// For `tcp` and `command`, what acknowledges a write: by default a line that begins with `OK`.
+    /// The condition that a response must meet to count as success. By default any 2xx does, or for `tcp` and `command`
+    /// a line that begins with `OK`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ok: Option<Condition>,
 }
@@ -130,7 +126,7 @@ impl<'de> Visitor<'de> for RuleVisitor {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct DetailedRule {
-    /// The method, the path, and perhaps a body; or the line; or the command.
+    /// The HTTP request, TCP line or command.
     pub request: String,
     /// The standard input of a command.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -150,10 +146,10 @@ pub struct DetailedRule {
     /// What the body of a 2xx response must have to count as success.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ok: Option<Condition>,
-    /// For `confirm`: what the body has once the submission is done. By default any 2xx but 202 says so.
+    /// For `confirm`: the condition which shows that the submission is done. By default any 2xx except 202 does.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub until: Option<Condition>,
-    /// For a list: where a page has the URL of the next one, or the cursor for `${next}`. By default in the header `Link`.
+    /// For a paginated list: where a page has the next URL or cursor. The default is the header `Link`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next: Option<Locator>,
     /// More headers for this request.
@@ -161,7 +157,7 @@ pub struct DetailedRule {
     pub headers: BTreeMap<String, String>,
 }
 
-/// Where a response has a value.
+/// A JSON Pointer, a regular expression with a group, `{ header: NAME }` or `{ cookie: NAME }`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(
     untagged,
@@ -204,7 +200,7 @@ impl Locator {
     }
 }
 
-/// A condition on the body of a response. Its texts may have placeholders.
+/// A regular expression for the body of a response, or a map from JSON Pointers to expected values.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(
     untagged,

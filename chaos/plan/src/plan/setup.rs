@@ -21,13 +21,14 @@ pub enum SetupStep {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct DetailedStep {
-    /// The method, the path, and perhaps a body. A status from 400 on fails the step.
+    /// The method, the path and an optional body. A status of 400 or above fails the step.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub request: Option<String>,
     /// A shell command that must exit with 0.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub run: Option<String>,
-    /// The service, role or node. By default a request goes where clients do, and a command runs on this machine.
+    /// The service, role or node for this step. By default a request goes to the clients' server, and a command runs on
+    /// this machine.
     #[serde(rename = "in", skip_serializing_if = "Option::is_none")]
     pub node: Option<String>,
     /// Values of the response or the output that later steps, rules and headers use as `${name}`.
@@ -39,7 +40,8 @@ pub struct DetailedStep {
     /// More headers for this request.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub headers: BTreeMap<String, String>,
-    /// Whether the step is repeated when the session expires. By default those are that obtain its token or its cookies.
+    /// Whether the step is repeated when the session expires: true by default for steps that obtain the token or
+    /// cookies.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub login: Option<bool>,
 }

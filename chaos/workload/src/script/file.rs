@@ -15,17 +15,17 @@ pub type Steps = Vec<Spanned<StepFile>>;
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum StepFile {
-    /// Injects any fault once. It stays for its `lasts`, or else until `end` or the end of the script.
+    /// Injects one fault. It ends after its `lasts`, or else at an `end` step or with the script.
     Inject(Box<InjectFile>),
-    /// As soon as a node reaches an I/O point, the script skips to its next `inject`. Only in exact runs.
+    /// Skips to the next `inject` as soon as a node reaches `point`. It needs an exact run.
     Watch(WatchFile),
     /// Ends the fault of the step that has this name in `as`.
     End(#[schemars(with = "String")] Spanned<String>),
-    /// Sends one operation, and waits until it is over, with what a client does after it, such as holding and releasing a lock.
+    /// Sends one operation, and waits for it and any follow-up, such as the release of a lock.
     Send(Box<SendFile>),
     /// Waits for a reaction of the system.
     Await(AwaitFile),
-    /// Expects that there is a leader that reaches a majority, or soon will be.
+    /// Expects a leader that can reach a majority, now or before the timeout.
     AwaitLeader(AwaitLeaderFile),
     /// Expects that no node becomes leader during this time.
     NoLeader(Time),
@@ -37,19 +37,19 @@ pub enum StepFile {
     Cut(NamedNodesFile),
     /// Separates these nodes from the others.
     Split(NamedNodesFile),
-    /// Takes back each `cut` of the nodes.
+    /// Undoes each `cut` of the nodes.
     Reconnect(NodesFile),
     /// Ends all faults, except those that keep a node down.
     Heal,
-    /// Kills these nodes. They lose what they had not synced.
+    /// Kills these nodes. Rust protocols lose what they had not fsynced.
     Kill(NamedNodesFile),
-    /// Starts the nodes that are down, on their disks.
+    /// Restarts the nodes that are down, with their data.
     Start(NodesFile),
     /// Starts one node if fewer than a majority are up.
     KeepMajority,
     /// Makes all links between nodes worse.
     Links(LinksFile),
-    /// Submits writes of new values, all at once, each by a client of its own.
+    /// Submits concurrent writes of new values, each from its own client.
     Submit(SubmitFile),
     /// Expects that everything in the last `submit` is acknowledged within this time.
     Committed(Time),
@@ -64,15 +64,15 @@ pub enum StepFile {
     WaitBetween(BetweenFile),
     /// Starts to count messages and bytes.
     Count,
-    /// Expects at most so many messages between nodes since `count`. Only for nodes written for chaos.
+    /// Expects that nodes have exchanged no more than `most` messages since `count`. Only for Rust protocols.
     Messages(MostFile),
-    /// Expects at most so many bytes between nodes since `count`. Only for nodes written for chaos.
+    /// Expects that nodes have exchanged no more than `most` bytes since `count`. Only for Rust protocols.
     Bytes(MostFile),
-    /// Expects at most so many entries in the log of each node that is up.
+    /// Expects that no running node has more than `most` log entries.
     Log(MostFile),
     /// Repeats steps.
     Repeat(RepeatFile),
-    /// Does steps in some runs or repetitions, which each seed samples.
+    /// Runs `steps` with the probability `chance`.
     Maybe(MaybeFile),
 }
 
@@ -82,16 +82,16 @@ pub enum StepFile {
 pub struct InjectFile {
     /// An entry as in `faults`, without `every` and `when`, such as `{ pause: {} }`.
     pub(super) fault: Spanned<FaultFile>,
-    /// Its victims, instead of those of the fault. If no node reports that it leads, `leader` is the one that
-    /// acknowledged the last write, or else any.
+    /// The victims, which override the fault's `victims`. If no node reports leadership, `leader` is the node that
+    /// acknowledged the last write.
     #[serde(default)]
     pub(super) nodes: Vec<Spanned<NodeRef>>,
     /// Nodes that are spared. Without `nodes`, all others are victims.
     #[serde(default)]
     pub(super) not: Vec<Spanned<NodeRef>>,
-    /// Fixes its random choices, such as what a power cut loses. By default they differ in each run.
+    /// Fixes the fault's random choices, such as what a power cut loses. By default they differ in each run.
     pub(super) seed: Option<u64>,
-    /// A name by which later steps can refer to the fault and its victims.
+    /// A name for the fault and its victims in later steps.
     #[serde(rename = "as")]
     #[schemars(with = "Option<String>")]
     pub(super) name: Option<Spanned<NodeRef>>,
@@ -101,10 +101,11 @@ pub struct InjectFile {
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct WatchFile {
-    /// Two consecutive operations of a thread, as a counterexample prints them: `sync:log.#>rename:log.#`.
+    /// The moment between two I/O operations of a thread, as a counterexample prints it: `sync:log.#>rename:log.#`.
     #[schemars(with = "String")]
     pub(super) point: Spanned<String>,
-    /// The nodes to watch: all by default. If the `inject` has the same `nodes`, it hits the one that reached the point.
+    /// The nodes to watch: all by default. An `inject` with the same `nodes` affects only the node that reached
+    /// `point`.
     #[serde(default)]
     pub(super) nodes: Vec<Spanned<NodeRef>>,
     /// Nodes that are not watched.
@@ -119,10 +120,10 @@ pub struct SendFile {
     /// An operation of the client API, such as `put`.
     #[schemars(with = "String")]
     pub(super) op: Spanned<String>,
-    /// Its key: k1, k2 and so on. The default is k1.
+    /// The operation's key: k1 (the default), k2 and so on.
     #[schemars(with = "Option<String>")]
     pub(super) key: Option<Spanned<String>>,
-    /// Its argument, in the form that histories have, such as `"7"`. By default each time a new one.
+    /// The operation's argument as in a history, such as `"7"`: a new value by default.
     #[schemars(with = "Option<serde_json::Value>")]
     pub(super) value: Option<Spanned<Value>>,
     /// The only node that is asked. By default the client tries all nodes, the leader first.
@@ -130,9 +131,10 @@ pub struct SendFile {
     /// Nodes that are not asked.
     #[serde(default)]
     pub(super) not: Vec<Spanned<NodeRef>>,
-    /// For so long a read that fails is repeated, and a write that certainly had no effect: 10s by default, and 0s with `to`.
+    /// How long the client retries a failed read, or a write that certainly had no effect: 10s by default, and 0s with
+    /// `to`.
     pub(super) within: Option<Time>,
-    /// With false, the next step begins while the operation is under way, and it is not repeated.
+    /// With false, the operation is sent once, and the next step begins immediately.
     pub(super) wait: Option<bool>,
 }
 
@@ -152,9 +154,9 @@ pub struct AwaitFile {
     /// Nodes that do not count.
     #[serde(default)]
     pub(super) not: Vec<Spanned<NodeRef>>,
-    /// The longest time that it may take.
+    /// The timeout.
     pub(super) within: Time,
-    /// Whether the script continues when that time is over. By default it fails.
+    /// Whether the script continues after a timeout. By default it fails.
     #[serde(default)]
     pub(super) optional: bool,
 }
@@ -177,12 +179,12 @@ pub enum ConditionFile {
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct AwaitLeaderFile {
-    /// The longest time that it may take.
+    /// The timeout.
     pub(super) within: Time,
     /// Nodes that do not count as leaders.
     #[serde(default)]
     pub(super) not: Vec<Spanned<NodeRef>>,
-    /// A name by which later steps can refer to the leader.
+    /// A name for the leader in later steps.
     #[serde(rename = "as")]
     #[schemars(with = "Option<String>")]
     pub(super) name: Option<Spanned<NodeRef>>,
@@ -194,7 +196,7 @@ pub struct AwaitLeaderFile {
 pub struct StepsDownFile {
     /// The nodes.
     pub(super) nodes: Vec<Spanned<NodeRef>>,
-    /// The longest time that it may take.
+    /// The timeout.
     pub(super) within: Time,
 }
 
@@ -204,7 +206,7 @@ pub struct StepsDownFile {
 pub struct NamedNodesFile {
     /// The nodes.
     pub(super) nodes: Vec<Spanned<NodeRef>>,
-    /// A name by which later steps can refer to these nodes.
+    /// A name for these nodes in later steps.
     #[serde(rename = "as")]
     #[schemars(with = "Option<String>")]
     pub(super) name: Option<Spanned<NodeRef>>,
@@ -227,7 +229,7 @@ pub struct SubmitFile {
     pub(super) count: Spanned<u64>,
     /// The only node that is asked. By default clients try all nodes.
     pub(super) to: Option<Spanned<NodeRef>>,
-    /// The least length of each value: 0 by default, 100000 at most.
+    /// The minimum length of each value: 0 by default, 100000 at most.
     #[schemars(with = "Option<u32>", range(max = 100_000))]
     pub(super) bytes: Option<Spanned<u64>>,
 }
