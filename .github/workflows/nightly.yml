@@ -91,7 +91,7 @@ jobs:
         with:
           path: ~/.cache/chaos
           key: kernel-bookworm-${{ hashFiles('backend/kernel/*') }}
-      - run: .ci/run packages kernel nightly_tests ordinary_path clusters
+      - run: .ci/run packages kernel nightly_tests ordinary_path fast_path clusters
   installation:
     runs-on: ubuntu-24.04
     steps:

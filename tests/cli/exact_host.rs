@@ -69,15 +69,8 @@ fn an_ordinary_user_gets_the_same_run_with_few_files_and_dockers_seccomp_rule() 
     assert_eq!(output("ulimit -n 1024; ./deny personality ./deny madvise"), usual);
 }
 
-/// Whether this machine allows the fast path, and the tests have not turned it off.
-fn allows_fast_path() -> bool {
-    let cpu = fs::read_to_string("/proc/cpuinfo").unwrap();
-    ["ospke", "fsgsbase"].iter().all(|flag| cpu.contains(flag))
-        && std::env::var_os("CHAOS_FAST_PATH").is_none_or(|setting| setting != "0")
-}
-
-#[test(slow, needs(Kernel, Program("cc")))]
-fn doctor_says_which_path_exact_runs_take() {
+#[test(slow, needs(FastPath, Program("cc")))]
+fn doctor_says_what_rules_out_the_fast_path() {
     let home = compiled();
     for (restriction, result) in [
         ("", "ok fast path"),
@@ -86,7 +79,6 @@ fn doctor_says_which_path_exact_runs_take() {
         ("DENY_KILLS=1 ./deny pkey_alloc", "has failed on the fast path"),
     ] {
         let doctor = sh(&home, &format!("{restriction} \"$CHAOS\" doctor"));
-        let result = if allows_fast_path() { result } else { "no fast path" };
         assert!(
             doctor.words().contains("ok exact runs") && doctor.words().contains(result),
             "{doctor}"
@@ -94,8 +86,8 @@ fn doctor_says_which_path_exact_runs_take() {
     }
 }
 
-#[test(slow, needs(Kernel, Program("cc")))]
-fn a_program_that_strays_into_the_kernel_gets_the_same_faults_on_both_paths() {
+#[test(slow, needs(FastPath, Program("cc")))]
+fn a_program_that_strays_into_the_kernel_gets_the_same_faults_on_the_fast_path() {
     let home = compiled();
     for (check, faults, falls_back) in
         [("stray_access", 6, false), ("stray_stack", 1, true), ("stray_jump", 1, true)]
@@ -109,7 +101,7 @@ fn a_program_that_strays_into_the_kernel_gets_the_same_faults_on_both_paths() {
         };
         let (ordinary, _) = output(&format!("{check}-ordinary"), "CHAOS_FAST_PATH=0");
         assert_eq!(ordinary.matches("fault 1 at 0x7f80").count(), faults, "{ordinary}");
-        assert_eq!(output(check, "CHAOS_LOG=debug"), (ordinary, falls_back && allows_fast_path()));
+        assert_eq!(output(check, "CHAOS_LOG=debug"), (ordinary, falls_back));
     }
 }
 

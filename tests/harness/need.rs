@@ -12,6 +12,8 @@ pub(crate) enum Need {
     Namespaces,
     /// Exact runs work.
     Kernel,
+    /// Exact runs take the fast path, which needs a CPU with memory protection keys.
+    FastPath,
     Root,
     /// File systems can be mounted in a new mount namespace.
     Mounts,
@@ -40,6 +42,10 @@ impl Need {
             Need::Kernel => {
                 let works = doctor().lines().any(|line| line.starts_with("ok       exact runs"));
                 (works, "the kernel of exact runs, see `chaos doctor`".to_owned())
+            }
+            Need::FastPath => {
+                let works = doctor().lines().any(|line| line.starts_with("ok       fast path"));
+                (works, "the fast path of exact runs, see `chaos doctor`".to_owned())
             }
             Need::Root => (nix::unistd::geteuid().is_root(), "root".to_owned()),
             Need::Mounts => {

@@ -86,8 +86,8 @@ fn forks_give_the_same_bytes_as_boots_from_scratch() {
     assert_forks_equal_boots(&Home::with(&format!("{FORGETFUL}swarm: false")));
 }
 
-#[test(slow, needs(Kernel, Program("redis-server")))]
-fn the_ordinary_path_gives_the_same_bytes_and_counts_as_the_fast_one() {
+#[test(slow, needs(FastPath, Program("redis-server")))]
+fn the_ordinary_path_gives_the_same_bytes_and_counts_as_the_fast_path() {
     let cuts = redis("everysec", "power-cut: { every: 400ms, lasts: 20ms }");
     for workload in [format!("{FORGETFUL}swarm: false"), cuts] {
         let home = Home::with(&workload);
