@@ -38,6 +38,13 @@ fn a_node_is_killed_inside_a_compaction_that_a_command_or_a_client_has_started()
 }
 
 #[test(slow, needs(Kernel, Python))]
+fn a_crash_follows_the_first_compaction_after_a_killed_one() {
+    let keys = "faults: [kill: {}]\noperations: { get: 5000, put: 5000, compact: 1 }";
+    let found = campaign("trips-on-leftover", "", keys, "8").code(1);
+    assert!(found.out.contains("✗ linearizable"), "{found}");
+}
+
+#[test(slow, needs(Kernel, Python))]
 fn only_a_rollback_shows_a_stale_file_of_the_new_version() {
     for (flaw, rollback, code) in
         [("trusts-index", true, 1), ("trusts-index", false, 0), ("sound", true, 0)]

@@ -17,13 +17,17 @@ def replace(path, text):
 
 
 def compact():
+    """Returns whether writes go to the journal until the next compaction."""
+    has_leftover = NEW.exists()
     if FLAW == "truncates-first":
         JOURNAL.write_text("")
     replace(SNAPSHOT, json.dumps(values))
     JOURNAL.write_text("")
+    return not (FLAW == "trips-on-leftover" and has_leftover)
 
 
 JOURNAL.touch()
+is_journaling = True
 values = json.loads(SNAPSHOT.read_text()) if SNAPSHOT.exists() else {}
 values.update(line.split() for line in JOURNAL.read_text().splitlines())
 # Only version 2 keeps the index, so it is stale after a rollback.
@@ -37,12 +41,12 @@ while True:
             case ["get", key]:
                 link.sendall(values.get(key, "none").encode() + b"\n")
             case ["put", key, value] if line.endswith("\n"):
-                with JOURNAL.open("a") as journal:
+                with (JOURNAL if is_journaling else Path(os.devnull)).open("a") as journal:
                     journal.write(f"{key} {value}\n")
                 values[key] = value
                 if VERSION == "2":
                     replace(INDEX, json.dumps(values))
                 link.sendall(b"OK\n")
             case ["compact"]:
-                compact()
+                is_journaling = compact()
                 link.sendall(b"OK\n")
