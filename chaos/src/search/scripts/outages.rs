@@ -22,7 +22,9 @@ const LONGEST: Nanos = Nanos::from_secs(120);
 pub(in crate::search) fn candidates(state: &State) -> Vec<&ListedFault> {
     let suits =
         |fault: &&ListedFault| fault.is_long && !fault.is_spaced && fault.victim == Victim::Leader;
-    let is_possible = limits::of_minutes(&state.workload, state.world).is_none()
+    // The amounts already have the outages of a single node.
+    let is_possible = state.workload.nodes > 1
+        && limits::of_minutes(&state.workload, state.world).is_none()
         && (state.workload.target.is_election() || limits::of_episodes(&state.workload).is_none())
         && limits::of_scripts(&state.workload).is_none();
     state.faults.iter().filter(|_| is_possible).filter(suits).collect()
