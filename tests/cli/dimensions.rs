@@ -53,6 +53,24 @@ fn the_nodes_of_a_role_meet_at_a_paused_dependency() {
 }
 
 #[test(slow, needs(Kernel, Python))]
+fn a_node_that_gives_up_on_a_late_peer_does_not_lower_the_baseline() {
+    let search = |variant: &str| {
+        let target = format!("{{ {}, {STORE} }}", node(&format!("replica {variant}")));
+        let keys = "nodes: 2\nduration: 1s\nrate: 10/s\nfaults: [pause: {}]";
+        run(&format!("target: {target}\n{keys}"), "-n 5 --fail-fast --no-shrink").1
+    };
+    says(&search("bug").code(1), "recovery/did-not-serve");
+    search("fixed").code(0);
+}
+
+#[test(slow, needs(Kernel, Python))]
+fn a_disk_that_fills_up_without_a_fault_is_no_violation() {
+    let target = format!("{{ {}, {STORE}, disk: 256MiB }}", node("hoarder"));
+    let workload = format!("target: {target}\nnodes: 1\nfaults: [disk: {{ kinds: [slow] }}]");
+    says(&run(&workload, "-n 1").1.code(2), "is full without a fault: add `disk: 512MiB`");
+}
+
+#[test(slow, needs(Kernel, Python))]
 fn a_crash_hits_the_rotation_of_a_large_log() {
     let workload =
         format!("target: {{ {}, {STORE} }}\nnodes: 1\nfaults: [kill: {{}}]", node("log"));

@@ -588,8 +588,8 @@ diagnostics! {
 
     /// An exact run did not recover, so chaos advanced the date by a day and waited again.
     Note "date-advanced" DateAdvanced { stage: Stage, has_helped: bool }
-    => ("{} {}", if *has_helped { "only a jump of the date by a day ended the wait for" } else { "chaos advances the date by a day, and waits again for" }, stage.awaited()),
-    fix: "Look for a long lease or ban, or set `recovery` to enforce a limit";
+    => ("{} {}", if *has_helped { "chaos had to advance the date by a day, and to wait again for" } else { "chaos advances the date by a day, and waits again for" }, stage.awaited()),
+    fix: "Look for a long lease, ban or backoff, or set `recovery` to enforce a limit";
 
     /// Some runs stopped waiting early, because another run had waited in vain after the same failure.
     Note "wait-shortened" WaitShortened { limit: Nanos }

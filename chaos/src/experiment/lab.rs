@@ -62,6 +62,8 @@ pub enum Purpose {
     WholeWait,
     /// A node has exited during the first boot, so the cluster boots with another seed.
     AnotherBoot,
+    /// A fault has preceded the baseline, so the run gets that of a boot without faults.
+    CleanBaseline,
     /// The victims of a fault stay absent until the cluster serves without them.
     Drill,
     /// A few writes, and then a long time without a request.

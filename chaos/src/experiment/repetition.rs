@@ -1,4 +1,4 @@
-//! Gives a verdict to a run that is unknown because of the machine, of chaos's own requests, or of its boot.
+//! Repeats a run whose verdict is in doubt because of the machine, of chaos's own requests, or of its boot.
 //!
 //! Such a run has no violation, so its repetition cannot hide one. The repetition has the verdict, even if it is unknown
 //! too, and the first execution is kept as a trial.
@@ -8,7 +8,7 @@ use super::vary::{self, on_behalf_of};
 use crate::check::control::without_faults;
 use crate::check::{Property, Status, Verdict, check};
 use crate::diagnostic::Diagnostic;
-use crate::facts::probe::{Probe, Samples, Stage};
+use crate::facts::probe::{Probe, Sample, Samples, Stage, lost};
 use crate::finding::Case;
 use crate::plan::Plan;
 use crate::world::WorldKind;
@@ -49,8 +49,7 @@ pub(super) async fn after_boot(lab: &Lab, mut run: Case) -> Case {
         return run;
     }
     let Some(exited) = boot_samples(&run, false).first().copied() else { return run };
-    let (clients, checks, duration) = (Vec::new(), Vec::new(), Nanos::from_millis(100));
-    let plan = Plan { clients, checks, duration, ..without_faults(&run.plan) };
+    let plan = only_boot(&run.plan, Vec::new());
     let mut boots = lab.series(Purpose::AnotherBoot, BOOTS, move |number| {
         let seed = vary::seed(plan.seed, &format!("boot {number}"));
         on_behalf_of(&plan, "boot", Plan { seed, ..plan.clone().with_boot(seed) })
@@ -62,6 +61,38 @@ pub(super) async fn after_boot(lab: &Lab, mut run: Case) -> Case {
         }
     }
     run
+}
+
+/// A fault during the boot precedes the baseline, so a node that it has broken for good would be no loss. If more works after
+/// a boot without faults, the run is repeated with that baseline.
+pub(super) async fn after_startup_faults(lab: &Lab, run: Case) -> Case {
+    let samples = |case: &Case| Some(Samples::of(&case.execution, Stage::Operations)?.1);
+    let is_in_doubt = run.status() == Status::Valid
+        && run.plan.has_startup_faults()
+        && run.plan.checks.contains(&Property::RECOVERY)
+        && run.plan.baseline.required.is_empty();
+    let Some(own) = samples(&run) else { return run };
+    if !is_in_doubt || own.after.iter().all(Sample::works) {
+        return run;
+    }
+    let control =
+        on_behalf_of(&run.plan, "control", only_boot(&run.plan, vec![Property::RECOVERY]));
+    if let Some(clean) = lab.execute(Purpose::Control, control).await.as_ref().and_then(samples) {
+        if lost(&clean.before, &own.after).is_empty() {
+            return run;
+        }
+        let mut plan = run.plan.clone();
+        plan.baseline.required = clean.before;
+        if let Some(repetition) = lab.repeat(Purpose::CleanBaseline, &run, plan).await {
+            return repetition;
+        }
+    }
+    let reason = "a node fails after a fault in the first boot, and the control without that fault is inconclusive";
+    run.doubting(&[Property::RECOVERY], reason, &lab.context.accepted)
+}
+
+fn only_boot(plan: &Plan, checks: Vec<Property>) -> Plan {
+    Plan { clients: Vec::new(), checks, duration: Nanos::from_millis(100), ..without_faults(plan) }
 }
 
 /// The nodes that listened when a boot failed, or else those that had exited.

@@ -32,6 +32,7 @@ pub async fn examine(lab: Lab, run: Case, claim: Option<Claim>) -> Examined {
     lab.learn(&run);
     let (run, repeated) = repetition::after_stall(&lab, run).await;
     let run = repetition::after_boot(&lab, run).await;
+    let run = repetition::after_startup_faults(&lab, run).await;
     let (mut case, mut diagnostics) = settle(&lab, run).await;
     if !lab.spent().is_repetition
         && let Some(plan) = repetition::with_fewer_probes(&case)
@@ -65,6 +66,7 @@ pub async fn examine(lab: Lab, run: Case, claim: Option<Claim>) -> Examined {
             | Purpose::AfterJobs
             | Purpose::WholeWait
             | Purpose::FewerProbes
+            | Purpose::CleanBaseline
             | Purpose::Expiry => continue,
             Purpose::Control => {
                 let awaited = awaited(&trial);

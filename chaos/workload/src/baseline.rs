@@ -46,6 +46,7 @@ pub(super) fn of(plan: &Plan, workload: &Workload) -> Baseline {
     Baseline {
         survives_death: false,
         can_boot: false,
+        required: Vec::new(),
         whole_wait: None,
         streak: if compares { STREAK } else { 0 },
         awaits_convergence: overtime.is_some()

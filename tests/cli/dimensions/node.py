@@ -32,8 +32,8 @@ def ask(host, *words):
 def in_files(key, value=None):
     if value is None:
         return Path(key).read_text() if Path(key).exists() else "none"
-    Path("new").write_text(value)
-    Path("new").replace(key)
+    Path(f"new{NUMBER}").write_text(value)
+    Path(f"new{NUMBER}").replace(key)
     return "OK"
 
 
@@ -66,6 +66,33 @@ def app():
     if ask(database, "schema") == "none" and ask(database, "schema", "1") == "exists" and HAS_BUG:
         sys.exit("the schema exists already")
     serve(lambda *words: ask(database, *words))
+
+
+def replica():
+    """It waits for its peer when it starts. The bug: after five seconds it gives up, and never serves."""
+    os.chdir(os.environ["CHAOS_SHARED"])
+    has_given_up, began = False, time.monotonic()
+    threading.Thread(target=serve, args=(lambda *words: None if has_given_up else in_files(*words),)).start()
+    while not has_given_up:
+        with contextlib.suppress(OSError):
+            ask(f"n{3 - NUMBER}", "ping")
+            return
+        time.sleep(0.2)
+        has_given_up = HAS_BUG and time.monotonic() > began + 5
+
+
+def hoarder():
+    """It takes 100 MB for each key, and exits when its disk is full."""
+
+    def respond(key, value=None):
+        try:
+            with Path(f"{key}.reserve").open("a") as reserve:
+                os.posix_fallocate(reserve.fileno(), 0, 100_000_000)
+        except OSError:
+            sys.exit("the disk is full")
+        return in_files(key, value)
+
+    serve(respond)
 
 
 def log():

@@ -1,6 +1,7 @@
 //! What a run records before the faults, and requires again after them.
 
 use super::{AllowedLoss, Plan};
+use crate::facts::probe::Sample;
 use crate::faults::partition::{self, Partition, Shape};
 use crate::faults::pause::{self, Pause};
 use crate::faults::vanish::{self, Vanish};
@@ -57,6 +58,9 @@ pub struct Baseline {
     /// Whether a control has shown that the nodes can boot, so that an exit during this boot is a crash.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub can_boot: bool,
+    /// The baseline of a boot without faults. It replaces the run's own wherever it is better.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub required: Vec<Sample>,
     /// Whether the boot only reads, so that a fault can precede the first write.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub starts_empty: bool,

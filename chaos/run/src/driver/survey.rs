@@ -120,6 +120,15 @@ impl<'a> Survey<'a> {
 
     /// Begins the passes after the faults.
     pub(super) fn repeat(&mut self, now: Nanos) {
+        let working = |samples: &[Sample]| samples.iter().filter(|sample| sample.works()).count();
+        for (probe, own) in &mut self.baseline {
+            let mut required = self.plan.baseline.required.clone();
+            required
+                .retain(|sample| sample.probe == *probe && sample.node.0 <= self.plan.serving());
+            if working(&required) > working(own) {
+                *own = required;
+            }
+        }
         let queue = self.trials.clone().into();
         self.round = Round { began: now, follows_faults: true, queue, ..Round::default() };
         self.pass_began = now;

@@ -66,9 +66,9 @@ impl OutOfMemory {
     }
 }
 
-/// Fails if the disk of an exact run is too small for a service.
+/// Fails if the disk of an exact run is too small for a node.
 pub(super) fn check_disk(context: &Context, nodes: &mut Nodes, id: NodeId) -> Result<(), String> {
-    if nodes[id].service.is_some() && nodes[id].disk.has_run_out() {
+    if nodes[id].disk.has_run_out() {
         let sizes = Sizes::of(&context.site.spec.target, context.launcher.manifest());
         // Whatever the node makes of it is no finding.
         nodes.forget_crashes();
