@@ -1,8 +1,7 @@
-//! What was written for an earlier version keeps working, and what an earlier version saved can be opened.
+//! What was written for the last release keeps working, and what any release has saved can be opened.
 //!
-//! `tests/promises` has what earlier versions wrote, each in a folder with the name of its commit, and the
-//! words that users may have written: options, keys, names. Never change these files. Add to them with a
-//! release. Programs in Rust are in the tests of the libraries, in their `promises.rs`.
+//! `tests/promises` has what each release wrote, in a folder with the name of its commit. Never change those files.
+//! `words.txt` has the options, keys and names of the last release. Programs in Rust are in the `promises.rs` of each library.
 
 use crate::cli_support::{Ended, Home, repository};
 use serde_json::Value;
@@ -10,8 +9,8 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 
-const VERSIONS: [&str; 7] =
-    ["cf0f6e1", "210cc40", "d423be8d", "fb16be2d", "db2eda94", "8fa84cdb", "abeb2777"];
+const VERSIONS: [&str; 8] =
+    ["cf0f6e1", "210cc40", "d423be8d", "fb16be2d", "db2eda94", "8fa84cdb", "abeb2777", "b5b0cf49"];
 /// Those that saved runs of real processes.
 const LATER_VERSIONS: [&str; 2] = ["210cc40", "d423be8d"];
 
@@ -65,7 +64,7 @@ fn saved_failures_come_back() {
 
 #[test]
 fn a_stored_measurement_verifies_a_fix() {
-    for home in ["db2eda94", "8fa84cdb", "abeb2777"].map(saved) {
+    for home in ["db2eda94", "8fa84cdb", "abeb2777", "b5b0cf49"].map(saved) {
         assert!(home.chaos(&["replay", "run", "--verify"]).code(1).out.contains("✗ not fixed"));
         let workload = fs::read_to_string(home.path().join("small.yaml")).expect("a workload");
         home.write("small.yaml", &workload.replace(", mutant: ack-before-sync", ""));
