@@ -316,7 +316,7 @@ diagnostics! {
     => ("{} {} skipped in every run: {}", count(tests.len() as u64, "test"), if tests.len() == 1 { "was" } else { "were" }, quoted(tests, '`')),
     fix: "If a test needs a variable, pass it with `--env NAME`";
 
-    /// Commands of a test template were killed or skipped in every run.
+    /// Commands of an Antithesis test template were killed or skipped in every run.
     Warning "commands-unfinished" CommandsUnfinished { commands: Vec<String> }
     => ("these commands finished in no run: {}", quoted(commands, '`')),
     fix: "Unless a run names another cause, raise `duration` or inject fewer kills";
@@ -456,7 +456,7 @@ diagnostics! {
     => ("skipped the failures of `{workload}` in regressions.jsonl, because no workload has that name"),
     fix: "If the workload was renamed, change `workload` in those lines; otherwise delete them";
 
-    /// A file of a test template does not run.
+    /// A file of an Antithesis test template does not run.
     Warning "template-ignored" TemplateIgnored { detail: String }
     => ("{detail}"),
     fix: "See `chaos help antithesis` for the names and modes of commands";

@@ -127,8 +127,8 @@ pub(super) struct TargetSettings {
     test: Option<Spanned<TestPlan>>,
     /// A deliberate bug to turn on in the target (see `chaos list`).
     mutant: Option<Spanned<String>>,
-    /// For a Rust protocol: a program that hosts each node in place of chaos. It gets the arguments
-    /// `node <target> --config <json>`, with only the settings in `options`.
+    /// For a Rust protocol: a program that hosts each node in place of chaos. chaos starts it with
+    /// `node <target> --config <json>`. Seeds do not vary its `options`.
     program: Option<Spanned<Vec<String>>>,
     /// The target's own settings: see its README.
     #[serde(default)]

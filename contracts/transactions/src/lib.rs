@@ -36,22 +36,22 @@ levels! {
         "There must be one order of all transactions that explains every read."
     REPEATABLE RepeatableRead "repeatable-read"
         "what a transaction read does not change until it ends"
-        "No transaction may overwrite what another one read before that one ends."
+        "No dependency cycle may occur, even with anti-dependencies on single keys (G2-item)."
     SNAPSHOT SnapshotIsolation "snapshot-isolation"
         "each transaction reads from one snapshot, and two that write the same do not overlap"
-        "Each transaction must see all of an earlier one or nothing, and must not lose its updates."
+        "Each transaction must see all or none of another's writes, and no update may be lost."
     COMMITTED ReadCommitted "read-committed"
         "no transaction reads what was not committed"
         "No transaction may read an aborted or intermediate write (G1a, G1b), and information must not flow in a cycle (G1c)."
     UNCOMMITTED ReadUncommitted "read-uncommitted"
         "the writes of transactions are not interleaved"
-        "Where two transactions write the same keys, one of them must come first everywhere."
+        "Two transactions must write all their common keys in the same order (no G0)."
 }
 
 static TOTAL: Definition = Definition {
     name: "constant-total",
     about: "money that moves between accounts is neither lost nor made",
-    demands: "All accounts together must always hold the same.",
+    demands: "The sum of all balances must never change.",
     source: "",
     timed: false,
     check: |run| total(&run.execution.history),

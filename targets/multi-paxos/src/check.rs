@@ -12,7 +12,7 @@ static NO_HOLE: Definition = Definition {
     name: "no-hole",
     about: "every instance before a chosen one gets a value",
     demands: "Once all faults are over, every instance of the log before a chosen one must get a \
-        value in time: no later command can be applied before.",
+        value in time: a hole blocks all later commands.",
     source: "Paxos Made Simple §3",
     timed: true,
     check: |run| check(run.execution, run.terms.settle + run.terms.recovery),

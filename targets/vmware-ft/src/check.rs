@@ -18,7 +18,7 @@ pub const PROPERTIES: &[&Definition] = &[&ONE_MACHINE];
 static ONE_MACHINE: Definition = Definition {
     name: "one-machine",
     about: "all that clients see comes from one machine",
-    demands: "Whichever host runs the machine, it must continue from everything that clients have seen.",
+    demands: "On any host, the virtual machine must continue from everything that clients have seen.",
     source: "VMware FT §2.2",
     timed: false,
     check: |run| check(run.timeline),

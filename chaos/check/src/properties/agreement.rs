@@ -13,8 +13,7 @@ use std::collections::BTreeMap;
 pub(crate) static PROPERTY: Definition = Definition {
     name: "agreement",
     about: "after elections all live nodes follow the same leader",
-    demands: "Once the time for elections is over and the network is whole, all live nodes must \
-        follow the same leader.",
+    demands: "At the deadline of `termination`, all live nodes must follow the same leader.",
     source: "Garcia-Molina 1982, assertion 1",
     timed: true,
     check: |run| compat::check(run, check),

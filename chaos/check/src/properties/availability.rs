@@ -17,8 +17,8 @@ use chaos_property::{Definition, Fact, Operation, Run, Terms, Verdict};
 pub(crate) static PROPERTY: Definition = Definition {
     name: "availability",
     about: "clients are served while a majority of nodes is connected",
-    demands: "While a majority of nodes is healthy and connected, the cluster must serve within the \
-        stated time, whatever happens to the other nodes. Your own server must serve writes too.",
+    demands: "While a majority of nodes is healthy and connected, the cluster must serve within \
+        `failover` plus the time for one operation. An unmodified program must serve writes too.",
     source: "thesis §6.2",
     timed: true,
     check: |run| check(run, &Connections::of(run)),

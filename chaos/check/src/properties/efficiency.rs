@@ -6,7 +6,7 @@ use chaos_property::{Definition, Run, Verdict};
 pub(crate) static PROPERTY: Definition = Definition {
     name: "efficiency",
     about: "nodes send no more messages for an operation than stated",
-    demands: "Nodes must not send each other more messages for an operation than the workload allows.",
+    demands: "Nodes must not send each other more messages than `messages_per_operation` allows.",
     source: "",
     timed: false,
     check,

@@ -17,8 +17,8 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(crate) static EXCLUSION: Definition = Definition {
     name: "mutual-exclusion",
     about: "a lock never has two holders at once",
-    demands: "No owner may get a lock while another holds it. An owner holds it until its release, or for `lease` \
-        after it sent its last successful `acquire` or `renew`. A free lock may be refused.",
+    demands: "No owner may get a lock while another holds it. An owner holds the lock until its release, or for `lease` \
+        after sending its last successful `acquire` or `renew`. A free lock may be refused.",
     source: "Gray & Cheriton 1989",
     timed: false,
     check: |run| exclusion(run, None),
@@ -27,7 +27,7 @@ pub(crate) static EXCLUSION: Definition = Definition {
 pub(crate) static LIVENESS: Definition = Definition {
     name: "lock-liveness",
     about: "each lock can be acquired in the end",
-    demands: "Once the faults are over, a new owner must get each lock: after each possible owner has sent a release, or with `lease` without that.",
+    demands: "Once the faults are over, a new owner must get each lock. Unless `lease` is set, each possible owner first sends a release.",
     source: "",
     timed: true,
     check: |run| liveness(run, None, false),

@@ -9,7 +9,7 @@ use rustc_hash::FxHashMap;
 pub(crate) static PROPERTY: Definition = Definition {
     name: "one-value",
     about: "no two nodes learn different values for a decree",
-    demands: "Once a value is chosen for a decree, no node may ever learn that another one was.",
+    demands: "Once a value is chosen for a decree, no node may ever learn a different value.",
     source: "Paxos Made Simple §2.1",
     timed: false,
     check: |run| check(&run.execution.trace),

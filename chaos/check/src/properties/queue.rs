@@ -26,7 +26,7 @@ pub(crate) static DELIVERY: Definition = Definition {
 pub(crate) static ONCE: Definition = Definition {
     name: "queue-once",
     about: "no message is delivered again after a consumer acknowledged it",
-    demands: "Only one consumer may finish a message, and then it must not be delivered again.",
+    demands: "Only one consumer may finish a message, and a finished message must not be redelivered.",
     source: "",
     timed: false,
     check: |run| each(run, |queue| queue.duplicate(queue.has_acks)),

@@ -20,8 +20,8 @@ pub(crate) static PROPERTY: Definition = Definition {
     name: "recovery",
     about: "the cluster serves again once faults are over",
     demands: "Once all faults are over, the cluster must serve again, within `recovery` if that is set: every key can be \
-        read, and each operation succeeds at as many nodes as before the faults. If the workload has a drill, it \
-        must also serve after each death of a node.",
+        read, and each operation succeeds at as many nodes as before the faults. With `drill`, the cluster \
+        must also serve after each kill.",
     source: "",
     timed: true,
     check: |run| compat::check(run, |run| check(Deadline::default(), run)),

@@ -10,7 +10,7 @@ pub(crate) static PROPERTY: Definition = Definition {
     name: "same-sum",
     about: "in the end every node knows the sum of all additions",
     demands: "Once faults are over and nodes had time to agree, each node must return the sum of all \
-        acknowledged additions. Additions in doubt may count or not.",
+        acknowledged additions. Indeterminate additions may count or not.",
     source: "Maelstrom, g-counter and pn-counter",
     timed: true,
     check,

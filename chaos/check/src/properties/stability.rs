@@ -9,8 +9,7 @@ use std::collections::BTreeSet;
 pub(crate) static PROPERTY: Definition = Definition {
     name: "stability",
     about: "leadership does not change more often than stated",
-    demands: "Leadership must not change more often than the workload allows: nothing else gets \
-        done during a change.",
+    demands: "Leadership must not change more often than `leader_changes` allows.",
     source: "",
     timed: true,
     check,

@@ -7,7 +7,7 @@ use chaos_property::{Definition, Evidence, Operation, Verdict};
 pub(crate) static PROPERTY: Definition = Definition {
     name: "tests",
     about: "every test command exits with 0",
-    demands: "The command of `chaos test`, and each command of a test template, must exit with 0 unless chaos kills it.",
+    demands: "The command of `chaos test`, and each command of an Antithesis test template, must exit with 0 unless chaos kills it.",
     source: "",
     timed: false,
     check: |run| compat::check(run, |run| check(None, run)),

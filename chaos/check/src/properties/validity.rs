@@ -9,7 +9,7 @@ use chaos_property::{Definition, Fact, RoleSpan, Verdict};
 pub(crate) static PROPERTY: Definition = Definition {
     name: "validity",
     about: "after elections the live node with the highest id leads",
-    demands: "Once the time for elections is over and the network is whole, the live node with the \
+    demands: "At the deadline of `termination`, the live node with the \
         highest id must lead, and no other.",
     source: "Garcia-Molina 1982; Chang & Roberts 1979",
     timed: true,

@@ -16,7 +16,7 @@ pub(super) static PROPERTY: Definition = Definition {
     name: "record-append",
     about: "acknowledged appends are in the file, whole and at their offset",
     demands: "Every record whose append was acknowledged must be found by every later read, whole \
-        and at its offset, and no record that was never appended.",
+        and at its offset. No read may invent a record.",
     source: "The Google File System §2.7, §3.3",
     timed: false,
     check: |run| check(run.timeline),
