@@ -41,17 +41,20 @@ pub fn values_for(megabytes: u64, max_size: u32) -> Option<u64> {
 
 /// None if the size leaves no room for letters.
 fn padded(number: u64, size: u32) -> Option<String> {
-    let (mut text, size) = (format!("{PREFIX}{size}v{number}v"), size as usize);
-    if text.len() >= size {
+    let (mut text, size) = (format!("{PREFIX}{size}v{number}v").into_bytes(), size as usize);
+    let start = text.len();
+    if start >= size {
         return None;
     }
+    text.resize(size, 0);
     let mut rng = Rng::stream(number, "padding");
-    while text.len() < size {
+    for chunk in text[start..].chunks_mut(16) {
         let bits = rng.next_u64();
-        text.extend((0..16).map(|place| char::from(LETTERS[(bits >> (4 * place)) as usize % 16])));
+        for (place, letter) in chunk.iter_mut().enumerate() {
+            *letter = LETTERS[(bits >> (4 * place)) as usize % 16];
+        }
     }
-    text.truncate(size);
-    Some(text)
+    Some(String::from_utf8(text).expect("it is ASCII"))
 }
 
 /// What begins like a padded value in a text.
