@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 /// From the bottom. A module may import those that precede it.
 const LAYERS: &str = "
-    quantities interrupt names vocabulary property allowed_loss world_kind stage diagnostic
+    quantities interrupt names vocabulary property allowed_loss world_kind stage sample diagnostic
     notation faults plan targets validation crash_reports election facts stack_trace
     properties check finding story
     nemesis driver world

@@ -17,6 +17,7 @@ pub mod notation;
 pub mod plan;
 pub mod property;
 pub mod quantities;
+mod sample;
 pub mod stack_trace;
 mod stage;
 pub mod targets;

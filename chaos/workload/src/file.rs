@@ -44,7 +44,7 @@ pub(super) struct File {
     #[schemars(with = "Option<OneOf<Rate>>")]
     pub(super) rate: Option<Spanned<OneOf<String>>>,
     /// The number of keys that clients share: 1 to 10000, 3 by default, and 40 for `api: consensus`. Without this
-    /// setting, some runs of a key-value store add up to 60 keys.
+    /// setting, some runs of a key-value store use at most 60 further keys.
     #[schemars(with = "Option<OneOf<u16>>")]
     pub(super) keys: Option<Spanned<OneOf<String>>>,
     /// How many keys are in use at a time: all by default. With fewer, clients move on to new keys during the run.

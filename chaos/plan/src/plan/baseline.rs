@@ -1,11 +1,11 @@
 //! What a run records before the faults, and requires again after them.
 
 use super::{AllowedLoss, Plan};
-use crate::facts::probe::Sample;
 use crate::faults::partition::{self, Partition, Shape};
 use crate::faults::pause::{self, Pause};
 use crate::faults::vanish::{self, Vanish};
 use crate::faults::{Fault, NodeSpec};
+use crate::sample::Sample;
 use chaos_node::{Nanos, NodeId, Value};
 use serde::{Deserialize, Serialize};
 

@@ -7,6 +7,7 @@
 #[cfg(test)]
 mod tests;
 
+pub use crate::sample::{Outcome, Probe, Sample};
 pub use crate::stage::Stage;
 
 use crate::facts::{Payload, Recorded, Stamp};
@@ -14,57 +15,6 @@ use crate::plan::Plan;
 use chaos_node::{Nanos, NodeId};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
-
-/// The loss of an earlier one explains that of later ones.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Probe {
-    /// The node responds to a read, if only with an error.
-    Responds,
-    /// The operation of this name succeeds, perhaps after redirects.
-    Succeeds(String),
-    /// It succeeds several times in a row.
-    Reliable(String),
-    /// Its reads return new writes.
-    ShowsWrites,
-    /// This number of concurrent reads all succeed.
-    Concurrent(u8),
-    /// The container runs without a restart loop, or is a finished job.
-    Runs,
-    Port(u16),
-    /// The node listens on any TCP port.
-    Listens,
-    /// There is a sample for each process of this program.
-    Process(String),
-    /// A worker keeps sending.
-    Traffic,
-    HealthCheck,
-    /// The live nodes agree on one leader.
-    Election,
-    Test(String),
-    /// The command of the suite as a whole.
-    Suite,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Sample {
-    pub probe: Probe,
-    pub node: NodeId,
-    pub outcome: Outcome,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Outcome {
-    Works,
-    Fails(String),
-    /// The node responded that it does not accept the request, with this status if it speaks HTTP.
-    Refused {
-        reason: String,
-        status: Option<u16>,
-    },
-    Skipped,
-}
 
 impl Outcome {
     /// That of an error response. With 500, 502 and 504 a server reports its own failure or that of its backend. Any other
@@ -74,30 +24,6 @@ impl Outcome {
             return Outcome::Fails(reason.to_owned());
         }
         Outcome::Refused { reason: reason.to_owned(), status }
-    }
-}
-
-impl Sample {
-    pub fn new(probe: Probe, node: NodeId, result: Result<(), String>) -> Sample {
-        Sample { probe, node, outcome: result.map_or_else(Outcome::Fails, |()| Outcome::Works) }
-    }
-
-    pub fn works(&self) -> bool {
-        self.outcome == Outcome::Works
-    }
-
-    /// Why it does not work. It may be empty.
-    pub fn reason(&self) -> &str {
-        match &self.outcome {
-            Outcome::Works => "",
-            Outcome::Fails(reason) | Outcome::Refused { reason, .. } => reason,
-            Outcome::Skipped => "it skips itself",
-        }
-    }
-
-    /// The name of its test.
-    pub fn test(&self) -> Option<&str> {
-        if let Probe::Test(name) = &self.probe { Some(name) } else { None }
     }
 }
 
