@@ -545,6 +545,26 @@ fn outages_kill_several_nodes_only_if_the_workload_may_kill_all() {
     }
 }
 
+#[test]
+fn a_stated_deadline_limits_the_wait_for_service_between_situations() {
+    for has_deadline in [false, true] {
+        let mut workload = workload("nodes: 1\nrecovery: 1s\nfaults: [kill: {}]");
+        workload.overtime = Some(Overtime { limit: Overtime::LIMIT, has_deadline });
+        let mut campaign = Campaign::new("nodes: 1", Exact, AUTO);
+        campaign.search = Search::new(&workload, Exact, AUTO);
+        let deadline = workload.settle + workload.recovery;
+        campaign.workload = workload;
+        let (runs, _) = campaign.run(12);
+        let steps =
+            runs.iter().filter(|run| run.is_of("situations")).flat_map(|run| &run.plan.script);
+        let waits = steps.filter_map(|step| match step.act {
+            Act::Await { within, optional: false, .. } => Some(within),
+            _ => None,
+        });
+        assert_eq!(waits.min().map(|shortest| shortest == deadline), Some(has_deadline));
+    }
+}
+
 const ACTIONS: &str = "nodes: 3\ndefault_faults: basic\nfaults: [command: { run: compact }, \
     command: { run: transfer, victims: [leader] }, wipe: { victims: [n3] }]";
 

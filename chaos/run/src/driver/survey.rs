@@ -120,13 +120,15 @@ impl<'a> Survey<'a> {
 
     /// Begins the passes after the faults.
     pub(super) fn repeat(&mut self, now: Nanos) {
-        let working = |samples: &[Sample]| samples.iter().filter(|sample| sample.works()).count();
-        for (probe, own) in &mut self.baseline {
-            let mut required = self.plan.baseline.required.clone();
-            required
-                .retain(|sample| sample.probe == *probe && sample.node.0 <= self.plan.serving());
-            if working(&required) > working(own) {
-                *own = required;
+        let mut required = Pass::new();
+        for sample in &self.plan.baseline.required {
+            if self.baseline.contains_key(&sample.probe) && sample.node.0 <= self.plan.serving() {
+                required.entry(sample.probe.clone()).or_default().push(sample.clone());
+            }
+        }
+        for (probe, samples) in &required {
+            if successes(&required, probe) > successes(&self.baseline, probe) {
+                self.baseline.insert(probe.clone(), samples.clone());
             }
         }
         let queue = self.trials.clone().into();

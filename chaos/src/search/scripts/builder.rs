@@ -234,25 +234,37 @@ impl Builder<'_> {
 
     /// The script ends here unless this happens.
     pub(super) fn require(&mut self, condition: Condition, of: Selection) {
-        self.push(Act::Await { condition, of, within: self.reaction, optional: false });
+        self.require_within(condition, of, self.reaction);
+    }
+
+    fn require_within(&mut self, condition: Condition, of: Selection, within: Nanos) {
+        self.push(Act::Await { condition, of, within, optional: false });
     }
 
     pub(super) fn await_at_most(&mut self, condition: Condition, of: Selection, within: Nanos) {
         self.push(Act::Await { condition, of, within, optional: true });
     }
 
+    pub(super) fn await_listening(&mut self, of: Selection) {
+        self.await_listening_within(of, self.reaction);
+    }
+
     /// Nodes without clients need not have a port.
-    pub(super) fn await_listening(&mut self, mut of: Selection) {
+    pub(super) fn await_listening_within(&mut self, mut of: Selection, within: Nanos) {
         let serving = self.workload.target.serving(self.workload.nodes);
         of.not.extend(self.nodes_where(|node| node.0 > serving));
-        self.require(Condition::Listening, of);
+        self.require_within(Condition::Listening, of, within);
+    }
+
+    pub(super) fn await_service(&mut self, of: &Selection) {
+        self.await_service_within(of, self.reaction);
     }
 
     /// Waits for a response without overwriting anything.
-    pub(super) fn await_service(&mut self, of: &Selection) {
+    pub(super) fn await_service_within(&mut self, of: &Selection, within: Nanos) {
         let key = self.hot_key();
-        self.probe(of, self.reaction, |builder, _| builder.read(&key));
-        self.require(Condition::Operations(1), of.clone());
+        self.probe(of, within, |builder, _| builder.read(&key));
+        self.require_within(Condition::Operations(1), of.clone(), within);
     }
 
     /// Waits until these nodes respond again. The cluster may serve without one that hangs.
@@ -349,7 +361,7 @@ impl Builder<'_> {
         let paced = self.every * 2 * operations.len() as u64;
         let within = self.reaction + Nanos::from_secs(paced.as_millis() / 1000);
         self.push(Act::Load { operations, to, retry: true });
-        self.push(Act::Await { condition: Condition::Idle, of: all(), within, optional: false });
+        self.require_within(Condition::Idle, all(), within);
     }
 
     /// The workload's operations, and a few writes to cold keys.

@@ -312,14 +312,14 @@ impl<'a> Run<'a> {
         let key = self.builder.hot_key();
         self.builder.load(Vec::new(), all());
         // A stated deadline counts from the last fault. So a cluster that misses it ends the script, and gets no further fault.
-        let (workload, reaction) = (self.builder.workload, self.builder.reaction);
-        if workload.overtime.is_some_and(|overtime| overtime.has_deadline) {
-            self.builder.reaction = workload.settle + workload.recovery;
-        }
-        self.builder.await_listening(at.clone());
-        self.builder.await_service(&all());
-        self.builder.reaction = reaction;
-        if self.builder.workload.is_external && self.builder.workload.nodes > 1 {
+        let workload = self.builder.workload;
+        let within = match workload.overtime {
+            Some(overtime) if overtime.has_deadline => workload.settle + workload.recovery,
+            _ => self.builder.reaction,
+        };
+        self.builder.await_listening_within(at.clone(), within);
+        self.builder.await_service_within(&all(), within);
+        if workload.is_external && workload.nodes > 1 {
             self.builder.await_response(at);
         }
         self.builder.read_back(at.clone());

@@ -259,7 +259,8 @@ impl Cluster {
         commands.poll(context, nodes);
         services.check_health(context, nodes);
         for id in context.site.spec.node_ids() {
-            if let Some(out_of_memory) = services.enforce_limits(context, nodes, id)? {
+            nodes.check_disk(context, id)?;
+            if let Some(out_of_memory) = services.enforce_limits(context, &mut nodes[id]) {
                 faults.kill_node(context, &mut nodes[id], "was killed for lack of memory", false);
                 out_of_memory.record(context, &mut nodes[id]);
             }

@@ -18,9 +18,9 @@ pub(super) use node::{Ended, Hold, Node};
 pub(super) use service::{STEADY, Service};
 
 use super::context::{Context, News};
-use crate::process::NodeProcess;
 use crate::process::launcher::Output;
 use crate::process::node::any_has_exited;
+use crate::process::{NodeProcess, Sizes};
 use chaos_connection::http::Answer;
 use chaos_node::{Nanos, NodeId, Observation};
 use chaos_plan::election::Report;
@@ -109,10 +109,15 @@ impl Nodes {
         }
     }
 
-    pub(super) fn forget_crashes(&mut self) {
-        for node in self.iter_mut() {
-            node.crashed = None;
+    /// Fails if the disk of an exact run is too small for a node.
+    pub(super) fn check_disk(&mut self, context: &Context, id: NodeId) -> Result<(), String> {
+        if self[id].disk.has_run_out() {
+            let sizes = Sizes::of(&context.site.spec.target, context.launcher.manifest());
+            // A crash that the full disk has caused is no finding.
+            self.iter_mut().for_each(|node| node.crashed = None);
+            return Err(format!("{id}: {}", sizes.out_of_space()));
         }
+        Ok(())
     }
 
     /// None may see the exit of another and exit by itself, which would look like a crash.

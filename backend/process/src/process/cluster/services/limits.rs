@@ -6,12 +6,11 @@
 
 use crate::container::Limits;
 use crate::container::cgroup::Used;
-use crate::process::Sizes;
 use crate::process::cluster::context::{Context, News};
-use crate::process::cluster::nodes::{Hold, Node, Nodes};
+use crate::process::cluster::nodes::{Hold, Node};
 use crate::process::family::family;
 use crate::process::stat::{cpu_with_children, proportional_memory, resident_memory};
-use chaos_node::{Nanos, NodeId};
+use chaos_node::Nanos;
 use chaos_plan::crash_reports::OOM_KILLED;
 use chaos_property::Crash;
 
@@ -64,17 +63,6 @@ impl OutOfMemory {
         node.record_crash(crash);
         context.events.announce(News::Down { node: node.id, crashed: true });
     }
-}
-
-/// Fails if the disk of an exact run is too small for a node.
-pub(super) fn check_disk(context: &Context, nodes: &mut Nodes, id: NodeId) -> Result<(), String> {
-    if nodes[id].disk.has_run_out() {
-        let sizes = Sizes::of(&context.site.spec.target, context.launcher.manifest());
-        // Whatever the node makes of it is no finding.
-        nodes.forget_crashes();
-        return Err(format!("{id}: {}", sizes.out_of_space()));
-    }
-    Ok(())
 }
 
 impl Usage {

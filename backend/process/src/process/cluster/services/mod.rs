@@ -66,15 +66,13 @@ impl Services {
         }
     }
 
-    /// The caller must kill a node that is out of memory. An error ends the run.
+    /// The caller must kill a node that is out of memory.
     pub(super) fn enforce_limits(
         &mut self,
         context: &Context,
-        nodes: &mut Nodes,
-        id: NodeId,
-    ) -> Result<Option<OutOfMemory>, String> {
-        limits::check_disk(context, nodes, id)?;
-        Ok(self.monitor(id).usage.enforce(context, &mut nodes[id]))
+        node: &mut Node,
+    ) -> Option<OutOfMemory> {
+        self.monitor(node.id).usage.enforce(context, node)
     }
 
     /// Whether a node is a finished job, or runs, has what `listens` stands for, and passes its health check.
