@@ -55,6 +55,18 @@ fn only_a_rollback_shows_a_stale_file_of_the_new_version() {
     }
 }
 
+#[test(slow, needs(Kernel, Python))]
+fn a_new_version_is_blamed_for_a_crash_only_if_it_can_boot() {
+    let keys = "faults: [upgrade: {}]";
+    let typo =
+        campaign("sound", "upgrade: exec /usr/bin/python3 -S stroe.py 2 sound", keys, "2").code(2);
+    assert!(typo.words().contains("check `upgrade` of the target"), "{typo}");
+    let picky =
+        r#"upgrade: 'test -z "$(ls $CHAOS_DATA)" && exec /usr/bin/python3 -S store.py 2 sound'"#;
+    let found = campaign("sound", picky, keys, "2").code(1);
+    assert!(found.out.contains("✗ no-crash"), "{found}");
+}
+
 #[test(slow, needs(Kernel, Python, Program("etcd"), Program("etcdctl")))]
 fn each_action_of_the_guide_takes_effect() {
     let home = Home::like("examples/operators");

@@ -5,6 +5,7 @@
 //! stays violated only if its control has a verdict that does not explain it.
 
 use super::lab::{Context, Lab, Purpose};
+use super::repetition::only_boot;
 use super::vary::on_behalf_of;
 use super::{acceptance, jobs, known, terminal};
 use crate::check::control::{self, Refusal};
@@ -14,7 +15,7 @@ use crate::check::{
 use crate::diagnostic::Diagnostic;
 use crate::facts::notes::Note;
 use crate::facts::probe::{Probe, Samples, Stage};
-use crate::faults::{Fault, Outage, outage, was_injected};
+use crate::faults::{Fault, Outage, outage, upgrade, was_injected};
 use crate::finding::Case;
 use crate::plan::setup::SetupStep;
 use crate::plan::{ClientPlan, Plan, PlannedOperation};
@@ -50,8 +51,8 @@ impl Explanation {
     }
 }
 
-const EXCUSES: [Excuse; 8] =
-    [BAN, jobs::EXCUSE, EXPIRY, REFUSAL, LOGIN, terminal::EXCUSE, HANG, CONCURRENCY];
+const EXCUSES: [Excuse; 9] =
+    [BAN, NEW_VERSION, jobs::EXCUSE, EXPIRY, REFUSAL, LOGIN, terminal::EXCUSE, HANG, CONCURRENCY];
 
 /// What every execution goes through before its failures count: the excuses, and then the accepted findings. Afterwards
 /// the [open](Case::open) failures are the program's fault, and new.
@@ -377,6 +378,42 @@ const LOGIN: Excuse = Excuse {
         )))
     },
 };
+
+/// A new version that cannot boot even without old files is described wrongly, like a `run` that always exits.
+const NEW_VERSION: Excuse = Excuse {
+    purpose: Purpose::Control,
+    suspects: |run| {
+        if !has_crashed_upgraded(run) {
+            return Vec::new();
+        }
+        let needs_node = |it: &Property| *it == Property::NO_CRASH || it.is_timed();
+        violations(run).map(|violation| violation.property).filter(needs_node).collect()
+    },
+    control: Some(|run, _| {
+        let mut plan = only_boot(&run.plan, Vec::new());
+        plan.baseline.starts_upgraded = true;
+        Some(on_behalf_of(&run.plan, "control", plan))
+    }),
+    explains: |_, Case { execution, .. }| {
+        let error = execution.trouble.as_ref().filter(|_| execution.phases.ready.is_none())?;
+        Some(Explanation::new(format!(
+            "the new version does not boot even in a fresh cluster, so check `upgrade` of the target: {error}"
+        )))
+    },
+};
+
+/// Whether a node has crashed while it had its new version.
+fn has_crashed_upgraded(Case { execution, .. }: &Case) -> bool {
+    (1..).map(NodeId).zip(&execution.nodes).any(|(node, record)| {
+        let Some(crash) = &record.crashed else { return false };
+        let changes = execution.faults.iter().filter(|fault| {
+            fault.kind == upgrade::KIND.name
+                && fault.victims.contains(&node)
+                && fault.applied.is_some_and(|time| time <= crash.time)
+        });
+        changes.count() % 2 == 1
+    })
+}
 
 fn recovery_if(run: &Case, shows: fn(&Case) -> bool) -> Vec<Property> {
     Vec::from_iter((run.violates(Property::RECOVERY) && shows(run)).then_some(Property::RECOVERY))

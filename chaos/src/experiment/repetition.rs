@@ -71,10 +71,8 @@ pub(super) async fn after_startup_faults(lab: &Lab, run: Case) -> Case {
         && run.plan.has_startup_faults()
         && run.plan.checks.contains(&Property::RECOVERY)
         && run.plan.baseline.required.is_empty();
-    let Some(own) = samples(&run) else { return run };
-    if !is_in_doubt || own.after.iter().all(Sample::works) {
-        return run;
-    }
+    let own = is_in_doubt.then(|| samples(&run)).flatten();
+    let Some(own) = own.filter(|own| !own.after.iter().all(Sample::works)) else { return run };
     let control =
         on_behalf_of(&run.plan, "control", only_boot(&run.plan, vec![Property::RECOVERY]));
     if let Some(clean) = lab.execute(Purpose::Control, control).await.as_ref().and_then(samples) {
@@ -91,7 +89,7 @@ pub(super) async fn after_startup_faults(lab: &Lab, run: Case) -> Case {
     run.doubting(&[Property::RECOVERY], reason, &lab.context.accepted)
 }
 
-fn only_boot(plan: &Plan, checks: Vec<Property>) -> Plan {
+pub(super) fn only_boot(plan: &Plan, checks: Vec<Property>) -> Plan {
     Plan { clients: Vec::new(), checks, duration: Nanos::from_millis(100), ..without_faults(plan) }
 }
 

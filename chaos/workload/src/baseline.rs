@@ -59,6 +59,7 @@ pub(super) fn of(plan: &Plan, workload: &Workload) -> Baseline {
         silence: silence(plan, workload),
         ignores_roles: false,
         starts_empty: false,
+        starts_upgraded: false,
         stays_recent: false,
         keys: if may_have_data || plan.checks.contains(&Property::TRANSFERS) {
             plan.final_reads.clone()

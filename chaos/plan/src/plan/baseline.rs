@@ -64,6 +64,9 @@ pub struct Baseline {
     /// Whether the boot only reads, so that a fault can precede the first write.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub starts_empty: bool,
+    /// Whether the nodes boot with the version that `upgrade` names, as in the control of a failed upgrade.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub starts_upgraded: bool,
     /// Whether the faults begin without a wait for `may_lose`, because another run outwaits that.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub stays_recent: bool,

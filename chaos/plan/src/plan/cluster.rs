@@ -33,6 +33,8 @@ pub struct ClusterSpec {
     pub observe: Nanos,
     /// See [`Baseline::starts_empty`](super::Baseline::starts_empty).
     pub starts_empty: bool,
+    /// See [`Baseline::starts_upgraded`](super::Baseline::starts_upgraded).
+    pub starts_upgraded: bool,
     /// The faults of the plan, if any of them is injected during the boot.
     pub faults: Vec<PlannedFault>,
     pub python_coverage: Vec<String>,
@@ -55,6 +57,7 @@ impl ClusterSpec {
             disks: Disks::of(plan),
             observe: plan.baseline.observe,
             starts_empty: plan.baseline.starts_empty,
+            starts_upgraded: plan.baseline.starts_upgraded,
             faults: if plan.has_startup_faults() { plan.faults.clone() } else { Vec::new() },
             python_coverage: plan
                 .machine

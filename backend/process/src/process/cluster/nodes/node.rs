@@ -113,7 +113,7 @@ impl Node {
             is_new: true,
             is_joining: false,
             may_exit: false,
-            version_changes: 0,
+            version_changes: u32::from(spec.starts_upgraded),
             layer: 0,
             ready: false,
             crashed: None,
