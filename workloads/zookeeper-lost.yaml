@@ -1,27 +1,28 @@
 # yaml-language-server: $schema=../docs/workload.schema.json
 #
-# ZooKeeper 3.8.0 loses acknowledged writes when its nodes start one after another. See docs/findings/zookeeper-lost.md.
+# ZooKeeper 3.8.0 loses acknowledged writes if a follower dies with the new epoch on its disk, but without the writes
+# that belong to it. See docs/findings/zookeeper-lost.md.
 #
-#     chaos run workloads/zookeeper-lost.yaml -n 60 --fail-fast
+#     chaos run workloads/zookeeper-lost.yaml --exact --until-fail
 #
 about: ZooKeeper 3.8.0 loses acknowledged writes after a restart
 target: { name: zookeeper, options: { quorum: true } }
 nodes: 3
-clients: 5
-rate: 150/s
-duration: 8s
-
+keys: 20
 steps:
   - await-leader: { within: 5s, as: ahead }
-  - cut: { nodes: [follower], as: behind }          # misses the next writes
-  - wait: 1s
+  - cut: { nodes: [follower], as: behind }
+  - submit: { count: 20, to: ahead }
+  - wait: 2s
   - kill: { nodes: [n1, n2, n3] }
   - heal
   - start: { nodes: [ahead, behind] }
-  - wait-between: { least: 1s, most: 2500ms }        # `ahead` leads, and sends `behind` what it missed
+  - await-leader: { within: 20s }       # `behind` has just saved the epoch
+  - kill: { nodes: [behind, ahead] }
+  - cut: { nodes: [ahead] }
   - start: { nodes: [n1, n2, n3] }
-  - wait: 3s
-
+  - await-leader: { within: 20s }       # and wins with it
+  - wait: 1s
 recovery: 15s
-checks: [linearizable, election-safety, no-crash, recovery]
+checks: [linearizable]
 expect: linearizable
