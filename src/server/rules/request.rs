@@ -113,8 +113,9 @@ pub(super) fn word(template: &str, arguments: &Arguments<'_>) -> String {
 
 /// The same with a final line break. No placeholder may add a line, which would be another request.
 pub(super) fn line(template: &str, arguments: &Arguments<'_>) -> io::Result<String> {
-    let (line, breaks) =
-        (word(template, arguments), |text: &str| text.matches(['\r', '\n']).count());
+    let line = word(template, arguments);
+    // A line may have a megabyte, and this crate is not optimized.
+    let breaks = |text: &str| memchr::memchr2_iter(b'\r', b'\n', text.as_bytes()).count();
     if breaks(&line) != breaks(template) {
         return Err(io::Error::other("not sent: a captured value contains a line break"));
     }
