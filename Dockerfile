@@ -6,7 +6,7 @@
 #
 #     COPY --from=registry.example.org/chaos /bin/chaos* /bin/
 
-FROM rust:1.95 AS build
+FROM rust:1.100 AS build
 WORKDIR /chaos
 COPY . .
 # Both programs are static. Only x86-64 has the kernel.

@@ -5,6 +5,8 @@
 
 use std::path::PathBuf;
 use std::{env, fs, io};
+// It is a dependency only for its features: see Cargo.toml.
+use syn as _;
 
 fn main() -> io::Result<()> {
     println!("cargo::rustc-check-cfg=cfg(backend)");

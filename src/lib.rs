@@ -14,6 +14,9 @@
 
 #![allow(unreachable_pub, reason = "`pub` says what a module offers to the others")]
 
+// It is a dependency only for its features: see Cargo.toml.
+use scopeguard as _;
+
 #[allow(clippy::disallowed_methods, reason = "an edge: it drives campaigns by the clock")]
 mod campaign;
 #[allow(clippy::disallowed_methods, reason = "an edge: it reads the user's files")]

@@ -20,7 +20,7 @@ jobs:
     timeout-minutes: 90
     # Debian 12 has the databases that the tests need. They run as root, create namespaces and mount.
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --init --privileged --tmpfs /dev/shm:exec,size=4g
     steps:
       - uses: actions/checkout@v5
@@ -50,7 +50,7 @@ jobs:
         containerd-store: [false, true]
     steps:
       - uses: actions/checkout@v5
-      - run: rustup default 1.95
+      - run: rustup default 1.100
       - run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
       - name: select the image store
         env:

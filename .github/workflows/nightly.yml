@@ -74,13 +74,13 @@ jobs:
           path: ~/.cache/chaos-ci
           key: semver-checks-${{ hashFiles('.ci/api') }}
       # cargo-semver-checks reads the rustdoc JSON of certain versions of Rust only.
-      - run: rustup default 1.95
+      - run: rustup default 1.100
       - run: .ci/run api
   clusters:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --init --privileged --tmpfs /dev/shm:exec,size=4g
     steps:
       - uses: actions/checkout@v5
@@ -112,7 +112,7 @@ jobs:
     timeout-minutes: 240
     # Many of the bugs are in the packages of Debian 12.
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --cap-add SYS_PTRACE --security-opt seccomp=unconfined --tmpfs /dev/shm:exec,size=4g
     strategy:
       fail-fast: false

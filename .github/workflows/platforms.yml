@@ -11,7 +11,7 @@ jobs:
     timeout-minutes: 45
     steps:
       - uses: actions/checkout@v5
-      - run: rustup default 1.95
+      - run: rustup default 1.100
       - run: .ci/run portable
       - uses: actions/upload-artifact@v6
         with:
@@ -32,7 +32,7 @@ jobs:
       - uses: actions/checkout@v5
       - uses: actions/download-artifact@v7
         with: { name: trace-hashes }
-      - run: rustup default 1.95
+      - run: rustup default 1.100
       # As a user builds it: with the backend on Linux, and without it on macOS.
       - run: cargo build --locked
       - run: .ci/trace-hashes target/debug/chaos | diff trace-hashes.txt -

@@ -478,7 +478,7 @@ pub fn read_plan(path: &Path) -> Result<Plan, FolderError> {
 fn read_node(folder: &Path, id: NodeId, line: NodeLine) -> Result<NodeRecord, FolderError> {
     let path = folder.join("nodes").join(id.to_string()).join("stderr.log");
     let stderr = file::read(&path, MOST_JSON).map_err(refused(&path))?;
-    let stderr = String::from_utf8_lossy(&stderr).into_owned();
+    let stderr = String::from_utf8_lossy_owned(stderr);
     Ok(NodeRecord { starts: line.starts, crashed: line.crashed, stderr })
 }
 

@@ -4,7 +4,6 @@
 
 #![allow(clippy::disallowed_methods, reason = "it starts the program on real files")]
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on fails")]
-#![allow(unexpected_cfgs, reason = "`inventory` names a system that Rust 1.95 does not know")]
 
 #[macro_use]
 extern crate chaos_test_attribute;

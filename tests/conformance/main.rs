@@ -8,7 +8,6 @@
 
 #![allow(clippy::disallowed_methods, reason = "it starts real processes")]
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on fails")]
-#![allow(unexpected_cfgs, reason = "`inventory` names a system that Rust 1.95 does not know")]
 
 #[path = "../cli_support/mod.rs"]
 mod cli_support;

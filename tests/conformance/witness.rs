@@ -74,7 +74,7 @@ fn report(ctx: &mut Context<'_>, report: Report) {
 impl Node for State {
     fn start(&mut self, ctx: &mut Context<'_>) {
         let bytes = ctx.disk().read(FILE).unwrap_or_default();
-        let wrong = bytes.chunks_exact(RECORD.len()).filter(|record| *record != RECORD).flatten();
+        let wrong = bytes.as_chunks().0.iter().filter(|record| **record != RECORD).flatten();
         let wrong_bits = wrong.map(|byte| (byte ^ RECORD[0]).count_ones()).sum();
         let records = bytes.len() / RECORD.len();
         report(ctx, Report::Started { records, wrong_bits, is_upgraded: self.is_upgraded });

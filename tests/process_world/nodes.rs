@@ -37,7 +37,7 @@ fn beacon(args: &[&str]) {
     let peers: Vec<SocketAddr> = args[2..].iter().filter_map(|peer| peer.parse().ok()).collect();
     let sender = socket.try_clone().expect("a descriptor");
     std::thread::spawn(move || {
-        for number in 0u64.. {
+        for number in 0..u64::MAX {
             let mut datagram = number.to_le_bytes().to_vec();
             datagram.extend(true_time().0.to_le_bytes());
             for peer in &peers {

@@ -93,7 +93,7 @@ impl Checkout {
 
 fn read(file: &Path) -> Option<String> {
     let bytes = file.is_file().then(|| fs::read(file).ok())??;
-    Some(String::from_utf8_lossy(&bytes).into_owned())
+    Some(String::from_utf8_lossy_owned(bytes))
 }
 
 #[cfg(test)]

@@ -138,7 +138,7 @@ fn bytes(hex: &str) -> Option<Vec<u8>> {
 }
 
 fn text(hex: &str) -> Option<String> {
-    Some(String::from_utf8_lossy(&bytes(hex)?).into_owned())
+    Some(String::from_utf8_lossy_owned(bytes(hex)?))
 }
 
 #[cfg(test)]

@@ -43,8 +43,8 @@ impl Form {
     /// What a map has under this name.
     pub(super) fn get(&self, name: &str) -> Option<&Form> {
         let Form::Map(forms) = self else { return None };
-        let found = forms.chunks_exact(2).find(|pair| pair[0].name() == Some(name));
-        found.map(|pair| &pair[1])
+        let found = forms.as_chunks().0.iter().find(|[key, _]| key.name() == Some(name));
+        found.map(|[_, value]| value)
     }
 
     /// Names the kind of form, for messages.

@@ -128,11 +128,7 @@ pub fn read_renamed(
     let Some(decode) = utf16(&start) else { return read_text(&start, source, renames) };
     let mut bytes = start;
     source.read_to_end(&mut bytes).map_err(io)?;
-    let pairs = bytes[2..].chunks_exact(2).map(|pair| decode([pair[0], pair[1]]));
-    let text: String = char::decode_utf16(pairs)
-        .map(|letter| letter.unwrap_or(char::REPLACEMENT_CHARACTER))
-        .collect();
-    read_text(b"", text.as_bytes(), renames)
+    read_text(b"", decode(&bytes[2..]).as_bytes(), renames)
 }
 
 /// The format is guessed from so many bytes.
@@ -145,11 +141,11 @@ fn peek(source: &mut impl BufRead) -> io::Result<Vec<u8>> {
     Ok(start)
 }
 
-/// How to decode two bytes, if a mark at the start says that the text is UTF-16. Windows writes this.
-fn utf16(start: &[u8]) -> Option<fn([u8; 2]) -> u16> {
+/// How to decode the text, if a mark at the start says that it is UTF-16. Windows writes this.
+fn utf16(start: &[u8]) -> Option<fn(&[u8]) -> String> {
     match start {
-        [0xff, 0xfe, ..] => Some(u16::from_le_bytes),
-        [0xfe, 0xff, ..] => Some(u16::from_be_bytes),
+        [0xff, 0xfe, ..] => Some(String::from_utf16le_lossy),
+        [0xfe, 0xff, ..] => Some(String::from_utf16be_lossy),
         _ => None,
     }
 }

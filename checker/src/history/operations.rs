@@ -82,7 +82,7 @@ impl<'f> Reader<'f> {
             input: Value::Nil,
             output: Value::Nil,
             start: operation.get("Call")?.int()?,
-            end: Some(operation.get("Return")?.int()?).filter(|_| is_known(output)),
+            end: is_known(output).then_some(operation.get("Return")?.int()?),
         };
         match input.get("Type")?.name()? {
             "txn" => self.transaction(input.get("Txn")?, output, &whole),

@@ -20,7 +20,7 @@ use super::{History, HistoryError, Malformed};
 const TITLES: u64 = 20;
 
 /// What may stand between cells.
-const DELIMITERS: [u8; 4] = [b',', b';', b'\t', b'|'];
+const DELIMITERS: [u8; 4] = *b",;\t|";
 
 /// Reads a table with the names of the fields in its first row.
 ///

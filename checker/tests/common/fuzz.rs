@@ -214,7 +214,7 @@ fn small_history(bytes: &[u8]) -> (Kind, Vec<Event>) {
     let mut clients: Vec<Client> =
         (0..CLIENTS as u64).map(|process| Client { process, open: None }).collect();
     let (mut events, mut operations) = (Vec::new(), 0);
-    for pair in rest.chunks_exact(2) {
+    for pair in rest.as_chunks::<2>().0 {
         let (what, value) = (pair[0] as usize, &values[pair[1] as usize % values.len()]);
         let client = &mut clients[what % CLIENTS];
         let event = match client.open.take() {

@@ -504,7 +504,10 @@ pub fn log(seed: u64) -> bool {
                 let length = rng.below(4);
                 Some(Value::list((0..length).map(|_| one_of(rng, &["a", "b"]).into())))
             }
-            _ => Some(one_of(rng, &["a", "b"]).into()).filter(|_| rng.chance(100)),
+            _ => {
+                let value = one_of(rng, &["a", "b"]).into();
+                rng.chance(100).then_some(value)
+            }
         },
     )
 }

@@ -67,7 +67,7 @@ impl MachineOptions {
     /// is fixed, so that a seed gives the same run on any day.
     pub fn first_date(&self, has_user_files: bool) -> Date {
         let now = || {
-            let now = jiff::Zoned::now();
+            let now = jiff::ZonedDateTime::now();
             Date { local: now.datetime(), offset: now.offset() }
         };
         self.date

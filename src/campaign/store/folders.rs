@@ -15,7 +15,7 @@ use std::sync::{Mutex, PoisonError};
 
 /// Creates a new folder for results in `out`.
 pub fn create(out: &Path, name: &str) -> Result<PathBuf, Failure> {
-    let now = jiff::Zoned::now().strftime("%Y%m%d-%H%M%S").to_string();
+    let now = jiff::ZonedDateTime::now().strftime("%Y%m%d-%H%M%S").to_string();
     let name = file_name(name);
     let place = || format!("--out {}", out.display());
     fs::create_dir_all(out).with_context(place).usage()?;

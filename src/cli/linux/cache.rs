@@ -7,7 +7,7 @@ use crate::platform::exact::builds::{self, Cache, Entry, MB};
 use crate::platform::image::{self, Cached, Store};
 use anyhow::Context;
 use chaos::story::words::count;
-use jiff::Zoned;
+use jiff::ZonedDateTime;
 use std::time::SystemTime;
 
 pub(super) fn cache(args: &CacheArgs) -> Result<ExitCode, Failure> {
@@ -39,7 +39,7 @@ pub(super) fn cache(args: &CacheArgs) -> Result<ExitCode, Failure> {
 }
 
 fn row(name: &str, size: u64, used: SystemTime) -> String {
-    let used = Zoned::try_from(used).unwrap_or_default().strftime("%F %R").to_string();
+    let used = ZonedDateTime::try_from(used).unwrap_or_default().strftime("%F %R").to_string();
     format!("{name}  {:>4} MB  last used {used}", size.div_ceil(MB))
 }
 

@@ -90,7 +90,7 @@ fn page() -> io::Result<String> {
     command.build();
     let mut text = Vec::new();
     Man::new(command.clone()).render(&mut text)?;
-    let mut text = String::from_utf8_lossy(&text).into_owned();
+    let mut text = String::from_utf8_lossy_owned(text);
     let visible = |sub: &&Command| !sub.is_hide_set() && sub.get_name() != "help";
     for sub in command.get_subcommands().filter(visible) {
         text.push_str(&section(sub)?);

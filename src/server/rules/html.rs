@@ -14,9 +14,7 @@ pub(super) fn text(body: &[u8], most: usize) -> Option<String> {
     for (tag, content) in markup.split('<').filter_map(|part| part.split_once('>')) {
         let is = |tag: &str, name: &str| starts_with(tag.as_bytes(), name);
         hidden = match hidden {
-            Some(name) => {
-                Some(name).filter(|_| !tag.strip_prefix('/').is_some_and(|it| is(it, name)))
-            }
+            Some(name) => (!tag.strip_prefix('/').is_some_and(|it| is(it, name))).then_some(name),
             None => HIDDEN.into_iter().find(|name| is(tag, name)),
         };
         if text.len() > most {

@@ -44,7 +44,7 @@ impl Shell {
         let mut process = Process::new("sh").args(["-c", run]);
         process.env = self.env.iter().cloned().chain(session.values.clone()).collect();
         let output = (self.runner)(process, String::new()).await.ok()?;
-        let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+        let text = String::from_utf8_lossy_owned([output.stdout, output.stderr].concat());
         output.status.success().then_some(text)
     }
 }

@@ -166,7 +166,7 @@ impl Worker {
     fn write(&mut self, ctx: &mut Context<'_>) {
         let Some(Work::Reduce(reduce)) = &self.work else { return };
         let (task, at) = (reduce.task, reduce.written);
-        let writer = Some(self.id).filter(|_| !self.settings.has(Mutant::PartialOutput));
+        let writer = (!self.settings.has(Mutant::PartialOutput)).then_some(self.id);
         let file = File { task, writer };
         let output = reduce.kind.output(&reduce.pairs).into_bytes();
         let rest = output.get(at..).unwrap_or_default();

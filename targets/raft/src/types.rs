@@ -82,7 +82,7 @@ pub(crate) struct Anchor {
 
 /// Opaque bytes: an encoded command or state machine. Most commands are short, and need no allocation.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Bytes(pub(crate) SmallVec<[u8; 32]>);
+pub(crate) struct Bytes(pub(crate) SmallVec<u8, 32>);
 
 impl Serialize for Bytes {
     fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
@@ -107,7 +107,7 @@ impl serde::de::Visitor<'_> for AsOneSlice {
     }
 
     fn visit_bytes<E>(self, bytes: &[u8]) -> Result<Bytes, E> {
-        Ok(Bytes(SmallVec::from_slice(bytes)))
+        Ok(Bytes(bytes.into()))
     }
 }
 

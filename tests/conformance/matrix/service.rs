@@ -87,7 +87,7 @@ impl Traits {
             Defect::HangsUnderLoad,
         ];
         traits.defect = rng.pick(&defects).copied().filter(|_| rng.below(2) == 0);
-        traits.quota = Some(100).filter(|_| rng.below(6) == 0);
+        traits.quota = (rng.below(6) == 0).then_some(100);
         traits
     }
 

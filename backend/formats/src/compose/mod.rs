@@ -197,9 +197,9 @@ pub fn read_text(file: impl Read) -> io::Result<String> {
     if bytes.len() as u64 > LARGEST {
         return Err(invalid(&format!("it is larger than {} MiB", LARGEST >> 20)));
     }
-    let unit = match bytes[..] {
-        [0xff, 0xfe, ..] | [1..=255, 0, ..] => u16::from_le_bytes,
-        [0xfe, 0xff, ..] | [0, 1..=255, ..] => u16::from_be_bytes,
+    let text = match bytes[..] {
+        [0xff, 0xfe, ..] | [1..=255, 0, ..] => String::from_utf16le(&bytes),
+        [0xfe, 0xff, ..] | [0, 1..=255, ..] => String::from_utf16be(&bytes),
         _ => {
             return String::from_utf8(bytes).map_err(|error| {
                 let valid = &error.as_bytes()[..error.utf8_error().valid_up_to()];
@@ -208,9 +208,7 @@ pub fn read_text(file: impl Read) -> io::Result<String> {
             });
         }
     };
-    let (pairs, rest) = bytes.as_chunks();
-    let text = char::decode_utf16(pairs.iter().copied().map(unit)).collect::<Result<String, _>>();
-    let text = text.ok().filter(|text| rest.is_empty() && !text.contains('\0'));
+    let text = text.ok().filter(|text| !text.contains('\0'));
     text.ok_or_else(|| invalid("it is neither UTF-8 nor UTF-16: save it as UTF-8"))
 }
 

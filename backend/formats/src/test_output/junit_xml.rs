@@ -52,13 +52,11 @@ struct Parser {
 
 /// A document is in UTF-16 if its byte order mark or its first `<` is.
 pub(super) fn decode(bytes: &[u8]) -> String {
-    let unit = match bytes {
-        [0xff, 0xfe, ..] | [b'<', 0, ..] => u16::from_le_bytes,
-        [0xfe, 0xff, ..] | [0, b'<', ..] => u16::from_be_bytes,
-        _ => return String::from_utf8_lossy(bytes).into_owned(),
-    };
-    let units: Vec<_> = bytes.chunks_exact(2).map(|pair| unit([pair[0], pair[1]])).collect();
-    String::from_utf16_lossy(&units)
+    match bytes {
+        [0xff, 0xfe, ..] | [b'<', 0, ..] => String::from_utf16le_lossy(bytes),
+        [0xfe, 0xff, ..] | [0, b'<', ..] => String::from_utf16be_lossy(bytes),
+        _ => String::from_utf8_lossy(bytes).into_owned(),
+    }
 }
 
 /// Keeps the tests before an error, because a crash may cut the file off. `subject` names the report in a sentence.
@@ -76,8 +74,8 @@ pub(super) fn read(subject: &str, xml: &str, period: &RangeInclusive<i64>) -> Ve
             Ok(Event::End(tag)) => {
                 depth = depth.saturating_sub(1);
                 match tag.name().as_ref() {
-                    b"testcase" => parser.end_case(),
-                    b"testsuite" | b"testsuites" => parser.end_suite(subject),
+                    "testcase" => parser.end_case(),
+                    "testsuite" | "testsuites" => parser.end_suite(subject),
                     _ => {}
                 }
             }
@@ -96,13 +94,13 @@ pub(super) fn read(subject: &str, xml: &str, period: &RangeInclusive<i64>) -> Ve
 impl Parser {
     fn start(&mut self, tag: &BytesStart<'_>, period: &RangeInclusive<i64>) {
         match (tag.name().as_ref(), &mut self.case) {
-            (b"testsuites", _) => self.start_suite(tag, String::new()),
-            (b"testsuite", _) => {
+            ("testsuites", _) => self.start_suite(tag, String::new()),
+            ("testsuite", _) => {
                 self.events.extend(restored(tag, period));
                 self.start_suite(tag, attribute(tag, "name").unwrap_or_default());
             }
-            (b"testcase", _) => self.case = Some(Case::new(tag)),
-            (b"failure" | b"error", case) => {
+            ("testcase", _) => self.case = Some(Case::new(tag)),
+            ("failure" | "error", case) => {
                 self.seen.failures = self.seen.failures.saturating_add(1);
                 let message = attribute(tag, "message").or_else(|| attribute(tag, "type"));
                 match (case, self.suites.last_mut()) {
@@ -115,10 +113,10 @@ impl Parser {
                     _ => {}
                 }
             }
-            (b"flakyFailure" | b"flakyError" | b"rerunFailure" | b"rerunError", _) => {
+            ("flakyFailure" | "flakyError" | "rerunFailure" | "rerunError", _) => {
                 self.seen.failures = self.seen.failures.saturating_add(1);
             }
-            (b"skipped", Some(case)) => {
+            ("skipped", Some(case)) => {
                 case.is_todo |= attribute(tag, "type").as_deref() == Some("todo");
                 if case.outcome != Failed {
                     case.outcome = Skipped;

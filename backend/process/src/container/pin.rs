@@ -364,8 +364,8 @@ impl<'a> Pinner<'a> {
             is_ephemeral: !service.networks.is_empty(),
             hostname: service.hostname.clone(),
             aliases: service.aliases.clone(),
-            prefix: Some(format!("{}-{}", self.project.name, service.name))
-                .filter(|_| !service.networks.is_empty()),
+            prefix: (!service.networks.is_empty())
+                .then(|| format!("{}-{}", self.project.name, service.name)),
             networks: service.networks.clone(),
             addresses: service.addresses.clone(),
             links: service.links.clone(),

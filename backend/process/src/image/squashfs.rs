@@ -294,7 +294,7 @@ impl Reader {
         Ok(Reader {
             inodes: table(inodes, directories)?,
             directories: table(directories, ids)?,
-            ids: table(ids, end)?.chunks_exact(4).map(|mut id| id.get_u32_le()).collect(),
+            ids: table(ids, end)?.as_chunks().0.iter().copied().map(u32::from_le_bytes).collect(),
             data_end: inodes,
         })
     }

@@ -49,7 +49,7 @@ impl Ids {
 /// Each line of a map has the first id inside, the first id outside, and a count.
 fn first_unmapped(map: &str) -> u32 {
     let numbers: Vec<u32> = map.split_whitespace().flat_map(str::parse).collect();
-    let mut ranges: Vec<&[u32]> = numbers.chunks_exact(3).collect();
+    let mut ranges: Vec<[u32; 3]> = numbers.as_chunks().0.to_vec();
     ranges.sort();
     ranges.iter().fold(0, |end, range| if range[0] == end { end + range[2] } else { end })
 }

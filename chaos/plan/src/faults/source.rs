@@ -242,7 +242,7 @@ impl Reader<'_> {
     }
 
     fn possible(&self, source: Source) -> Source {
-        let at_once = Some(When::Anytime).filter(|_| !self.leaders);
+        let at_once = (!self.leaders).then_some(When::Anytime);
         Source { when: source.when.or(at_once), ..source }
     }
 

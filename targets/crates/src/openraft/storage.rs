@@ -119,6 +119,7 @@ impl Storage {
     }
 
     /// Some writes take a while. What openraft sends meanwhile is sent before they are durable.
+    #[allow(clippy::result_large_err, reason = "the error is openraft's")]
     async fn write(&self, record: Record) -> Stored<()> {
         stall().await;
         let mut state = self.state();

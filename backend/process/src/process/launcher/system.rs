@@ -190,7 +190,7 @@ impl Software for Installed {
             .stdin(Stdio::null())
             .output()
             .ok()?;
-        let text = String::from_utf8_lossy(&[printed.stdout, printed.stderr].concat()).into_owned();
+        let text = String::from_utf8_lossy_owned([printed.stdout, printed.stderr].concat());
         let line: String =
             text.trim().lines().next().unwrap_or_default().chars().take(200).collect();
         Some(match (printed.status.success(), process.program.as_str()) {

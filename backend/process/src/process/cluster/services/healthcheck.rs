@@ -112,7 +112,7 @@ impl HealthCheck {
     }
 
     fn fail(&mut self, check: &Check, how: &str, now: Nanos) {
-        let output = String::from_utf8_lossy(&std::mem::take(&mut self.output)).into_owned();
+        let output = String::from_utf8_lossy_owned(std::mem::take(&mut self.output));
         let last =
             output.trim_end().lines().last().map(|line| format!(": {}", shortened(line, 300)));
         self.last_failure = Some(format!("{how}{}", last.unwrap_or_default()));

@@ -105,7 +105,7 @@ fn modified(path: &Path) -> Option<SystemTime> {
 }
 
 fn text(path: &Path) -> String {
-    String::from_utf8_lossy(&bytes(path)).into_owned()
+    String::from_utf8_lossy_owned(bytes(path))
 }
 
 /// Empty unless it is a regular file. One byte beyond the limit shows that a file exceeds it.

@@ -10,7 +10,7 @@ const HIDDEN: &str = "#dns ";
 
 /// Shows all other lines. The file is mounted and in use, so it is overwritten and never shrinks.
 pub(super) fn hide(path: &Path, is_hidden: impl Fn(Ipv4Addr) -> bool) -> io::Result<()> {
-    let old = String::from_utf8_lossy(&fs::read(path)?).into_owned();
+    let old = String::from_utf8_lossy_owned(fs::read(path)?);
     let line = |line: &str| {
         let line = line.trim_start_matches(HIDDEN);
         let address = line.split_whitespace().next().and_then(|word| word.parse().ok());
