@@ -42,16 +42,24 @@ fn configures(name: &str) -> bool {
         || ["CGO_", "CARGO_PROFILE_"].iter().any(|prefix| name.starts_with(prefix))
 }
 
+/// Patterns for the compiler's dependency files, and for the output of build scripts, in the build of this test program.
+fn records(program: &Path) -> Option<[String; 2]> {
+    // Cargo 1.100 puts it in `PROFILE/build/PACKAGE/HASH/out`. A project may pin an older one, which uses `PROFILE/deps`.
+    let (depth, files) = if program.parent()?.ends_with("out") {
+        (5, ["build/*/*/out/*.d", "build/*/*/run/stdout"])
+    } else {
+        (2, ["deps/*.d", "build/*/output"])
+    };
+    let profile = glob::Pattern::escape(&program.ancestors().nth(depth)?.to_string_lossy());
+    Some(files.map(|files| format!("{profile}/{files}")))
+}
+
 /// The variables that Rust code and build scripts have read while these programs were compiled, as Cargo records them.
 pub(super) fn read_by_cargo<'a>(programs: impl Iterator<Item = &'a Path>) -> BTreeSet<String> {
-    let profiles: BTreeSet<_> = programs.filter_map(|path| path.parent()?.parent()).collect();
     let mut names = BTreeSet::new();
-    for profile in profiles {
-        let profile = glob::Pattern::escape(&profile.to_string_lossy());
-        for (files, mark) in
-            [("deps/*.d", "# env-dep:"), ("build/*/output", "rerun-if-env-changed=")]
-        {
-            for file in glob::glob(&format!("{profile}/{files}")).into_iter().flatten().flatten() {
+    for patterns in BTreeSet::from_iter(programs.filter_map(records)) {
+        for (pattern, mark) in patterns.iter().zip(["# env-dep:", "rerun-if-env-changed="]) {
+            for file in glob::glob(pattern).into_iter().flatten().flatten() {
                 let text = fs::read_to_string(file).unwrap_or_default();
                 let read =
                     text.lines().filter_map(|line| line.split_once(mark)?.1.split('=').next());
@@ -125,6 +133,32 @@ impl Build {
         match status.context("cannot start `sh`").unavailable()? {
             status if status.success() => Ok(()),
             status => Err(anyhow!("the build command `{shown}` failed ({status})")).usage(),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::read_by_cargo;
+    use std::fs;
+
+    #[test]
+    fn variables_are_found_in_both_layouts_of_cargo() {
+        for (program, dependencies, output) in [
+            ("build/ex/1/out/ex-1", "build/dep/2/out/dep-2.d", "build/dep/3/run/stdout"),
+            ("deps/ex-1", "deps/dep-2.d", "build/dep-3/output"),
+        ] {
+            let profile = tempfile::tempdir().unwrap();
+            for (file, text) in [
+                (dependencies, "# env-dep:SHARDS=3\n# env-dep:CARGO_PKG_NAME=dep\n"),
+                (output, "cargo::rerun-if-env-changed=SPARE\n"),
+            ] {
+                let path = profile.path().join(file);
+                fs::create_dir_all(path.parent().unwrap()).unwrap();
+                fs::write(path, text).unwrap();
+            }
+            let names = read_by_cargo([&*profile.path().join(program)].into_iter());
+            assert_eq!(Vec::from_iter(names), ["SHARDS", "SPARE"], "{program}");
         }
     }
 }
