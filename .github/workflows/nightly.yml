@@ -76,9 +76,14 @@ jobs:
       # cargo-semver-checks reads the rustdoc JSON of certain versions of Rust only.
       - run: rustup default 1.100
       - run: .ci/run api
-  clusters:
+  slow-tests:
+    name: ${{ matrix.steps }}
+    strategy:
+      fail-fast: false
+      matrix:
+        steps: [nightly_tests, ordinary_path fast_path, clusters]
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: 240
     container:
       image: rust:1.100-bookworm
       options: --init --privileged --tmpfs /dev/shm:exec,size=4g
@@ -91,7 +96,7 @@ jobs:
         with:
           path: ~/.cache/chaos
           key: kernel-bookworm-${{ hashFiles('backend/kernel/*') }}
-      - run: .ci/run packages kernel nightly_tests ordinary_path fast_path clusters
+      - run: .ci/run packages kernel ${{ matrix.steps }}
   installation:
     runs-on: ubuntu-24.04
     steps:
