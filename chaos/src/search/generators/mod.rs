@@ -59,13 +59,13 @@ pub(super) struct Finished<'a> {
 pub(super) fn open(state: &mut State) -> Vec<Share> {
     let is_election = state.workload.target.is_election();
     let all = [
-        sequences::open(state, Family::Churn, if is_election { 3 } else { 8 }),
+        sequences::open(state, Family::Churn, if is_election { 3 } else { 10 }),
         situations::open(state, 6),
         sequences::open(state, Family::Deck, 3),
         points::open(state),
         amounts::open(state, 2),
         sequences::open(state, Family::CrashLoop, if state.workload.nodes == 1 { 5 } else { 2 }),
-        outages::open(state, 3),
+        outages::open(state, if is_election { 3 } else { 1 }),
     ];
     let mut shares = Vec::from_iter(all.into_iter().flatten());
     // Only seeds inject some faults, and in the protocols that chaos hosts they aim at the events of nodes.
