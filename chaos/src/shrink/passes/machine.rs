@@ -14,17 +14,26 @@ const SEEDS: usize = 10;
 /// One dimension may only move the run to where another one matters. So each is tried alone, with so many seeds or
 /// fractions of a second.
 const ATTEMPTS: usize = 25;
+/// The maximum number of schedules in which a second failure is sought: as many as `chaos test` needs for a rare race.
+const SCHEDULES: usize = 100;
+
+/// Returns the ids of the events that happen in the best plan.
+type Events = fn(&Shrinker<'_>) -> Vec<u32>;
 
 pub(super) fn simplify(shrinker: &mut Shrinker<'_>) {
-    search(shrinker, |shrinker| MachineLog::of(&shrinker.failed.execution).ids);
+    let events: Events = |shrinker| MachineLog::of(&shrinker.failed.execution).ids;
+    search(shrinker, events);
+    // The operations and faults of a cluster have been shrunk for one schedule, and seldom fail in another.
+    if shrinker.plan.target.is_test() {
+        search_another_schedule(shrinker, events);
+    }
     let (machine, loops) =
         (Machine::of(&shrinker.plan), MachineLog::of(&shrinker.failed.execution).loops);
     let minimal = machine.is_ordinary() || !shrinker.is_over();
     shrinker.plan = shrinker.plan.clone().on(Machine { minimal, ..machine }).with_loops(loops);
 }
 
-/// `events` returns the ids of those that happen in the best plan.
-fn search(shrinker: &mut Shrinker<'_>, events: fn(&Shrinker<'_>) -> Vec<u32>) {
+fn search(shrinker: &mut Shrinker<'_>, events: Events) {
     // A search that was interrupted continues with the events.
     if !Machine::of(&shrinker.plan).narrowed {
         if Machine::of(&shrinker.plan).is_ordinary() || make_ordinary(shrinker) {
@@ -53,6 +62,25 @@ fn search(shrinker: &mut Shrinker<'_>, events: fn(&Shrinker<'_>) -> Vec<u32>) {
         dates.map(|start| shrinker.plan.clone().on(Machine { start, ..machine.clone() })),
     );
     shrinker.first_of(&plans);
+}
+
+/// Removing an event shifts all later ones. So a race that needs one context switch can seem to need hundreds, if they have
+/// led to it by chance. If many events are left, this shrinks the next schedule that fails instead.
+fn search_another_schedule(shrinker: &mut Shrinker<'_>, events: Events) {
+    if events(shrinker).len() <= MANY_EVENTS {
+        return;
+    }
+    let plan = shrinker.plan.clone();
+    let candidate = |index| {
+        let other = reschedule(plan.clone(), Fork::Boot, reseeded(plan.seed, 2, index));
+        let machine = Machine { narrowed: true, ..Machine::of(&other) };
+        other.on(machine)
+    };
+    let mut found = None;
+    shrinker.with_half(|shrinker| found = shrinker.consider(SCHEDULES, 1, &candidate));
+    if found.is_some() {
+        search(shrinker, events);
+    }
 }
 
 /// Continues on an ordinary machine if that fails with the same seed, or with two others. A single other one may have
@@ -115,7 +143,7 @@ fn remove_events(shrinker: &mut Shrinker<'_>, ids: Vec<u32>) {
 
 #[cfg(test)]
 mod tests {
-    use super::{Dimension, Machine, Plan, search};
+    use super::{Dimension, Machine, Plan, search, search_another_schedule};
     use crate::plan::Date;
     use crate::shrink::tests::Stub;
 
@@ -136,6 +164,7 @@ mod tests {
             &|plan| fails(plan, &ids(plan)).then_some(plan.duration),
             |shrinker| {
                 search(shrinker, |shrinker| ids(&shrinker.plan));
+                search_another_schedule(shrinker, |shrinker| ids(&shrinker.plan));
                 true
             },
         );
@@ -160,6 +189,16 @@ mod tests {
         });
         assert!(left.narrowed && left.without(&[Dimension::Preemption]).is_ordinary());
         assert!(trials.into_inner() < 100);
+    }
+
+    #[test]
+    fn a_failure_that_needs_all_events_by_chance_is_shrunk_in_another_schedule() {
+        let left = shrunk(&|plan, ids| match Machine::of(plan).preemption {
+            Some(105) => ids.len() == 100,
+            Some(strategy) => strategy % 20 == 0 && ids.contains(&7),
+            None => false,
+        });
+        assert_eq!(left.events, Some(vec![7]));
     }
 
     #[test]
