@@ -3,6 +3,8 @@
 # The classic Bully changes its leader whenever the node with the highest id returns. The variant in
 # bully-precheck.yaml does not.
 #
+#     chaos run workloads/bully-flap.yaml -n 20 --fail-fast
+#
 about: the plain Bully changes its leader whenever the highest node restarts
 target: { name: bully, options: { variant: plain } }
 nodes: 5

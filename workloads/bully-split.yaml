@@ -3,6 +3,8 @@
 # The known weakness of the classic Bully: a node that does not respond counts as dead. So both sides of a
 # partition elect a leader, and clients see two. The variant `quorum` in bully.yaml has no such weakness.
 #
+#     chaos run workloads/bully-split.yaml -n 20 --fail-fast
+#
 about: the plain Bully has two leaders at a time during a partition
 target: { name: bully, options: { variant: plain } }
 nodes: 5

@@ -3,7 +3,7 @@
 # Workers leave when there is no task for them. Then the last one dies with its task, and the job never ends. The
 # fix is in map-reduce-stay.yaml.
 #
-#     chaos run workloads/map-reduce-exit.yaml -n 100 --fail-fast
+#     chaos run workloads/map-reduce-exit.yaml --until-fail
 #
 about: workers leave too early, and a task that was lost never runs again
 target: { name: map-reduce, mutant: mr-early-exit, options: { timeout: 1s, backup: 1s } }

@@ -3,6 +3,8 @@
 # With protocol version 0, a member votes once in 30 seconds. If a new primary dies at once, there is no primary until
 # that time is over, and the replica set is read-only. Here it is 3 seconds. The fix is in mongodb-terms.yaml.
 #
+#     chaos run workloads/mongodb-lock.yaml -n 20 --fail-fast
+#
 about: the new primary dies, and nobody may vote for the next one
 target: { name: mongodb, options: { protocol: pv0, lock: 3s } }
 nodes: 5

@@ -3,6 +3,8 @@
 # Without causal order: a message takes 5 to 65 ms, and nodes deliver it on arrival. So an answer may
 # overtake its question. The fix is in multicast-causal.yaml.
 #
+#     chaos run workloads/multicast-arrival.yaml -n 20 --fail-fast
+#
 about: nodes deliver messages on arrival, and an answer overtakes its question
 target: { name: multicast, options: { order: none } }
 nodes: 5

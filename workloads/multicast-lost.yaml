@@ -3,6 +3,8 @@
 # Vector clocks alone are not enough on links that lose messages: each message that follows a lost one waits in the
 # hold-back queue forever. The fix is in multicast-found.yaml.
 #
+#     chaos run workloads/multicast-lost.yaml -n 20 --fail-fast
+#
 about: a lost message blocks all that follow it
 target: { name: multicast, options: { order: causal, retransmit: false } }
 nodes: 5

@@ -3,7 +3,7 @@
 # JetStream acknowledges a message when a quorum has written it, and fsyncs minutes later. When all machines lose power,
 # acknowledged messages are gone, and so may be the stream:
 #
-#     chaos run workloads/nats-power-lost.yaml --exact
+#     chaos run workloads/nats-power-lost.yaml --exact --until-fail
 #
 about: JetStream loses acknowledged messages when all machines lose power
 target: nats

@@ -3,7 +3,7 @@
 # A direct get of JetStream is served by any replica, which may not know of the last messages. Key/value buckets read
 # this way by default.
 #
-#     chaos run workloads/nats-stale.yaml -n 20
+#     chaos run workloads/nats-stale.yaml --until-fail
 #
 about: direct reads of a JetStream stream are stale
 target: { name: nats, options: { reads: direct } }

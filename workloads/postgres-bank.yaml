@@ -4,6 +4,8 @@
 # which is PostgreSQL's default, two transfers can read the same balance, and one of them is lost. So money appears or
 # disappears. With `isolation: serializable` the total never changes.
 #
+#     chaos run workloads/postgres-bank.yaml -n 20 --fail-fast
+#
 about: a bank on PostgreSQL's default level loses money
 target: { name: postgres, options: { isolation: read-committed } }
 nodes: 1

@@ -3,6 +3,8 @@
 # Transactions that read registers and overwrite them. At the level READ COMMITTED, two of them can read the same value,
 # and both replace it: one update is lost.
 #
+#     chaos run workloads/postgres-lost-update.yaml -n 20 --fail-fast
+#
 about: PostgreSQL's read committed loses updates
 target: { name: postgres, options: { isolation: read-committed } }
 nodes: 1

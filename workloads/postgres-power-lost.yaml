@@ -2,7 +2,7 @@
 #
 # With `synchronous_commit: off`, PostgreSQL responds before a commit is on the disk:
 #
-#     chaos run workloads/postgres-power-lost.yaml --exact
+#     chaos run workloads/postgres-power-lost.yaml --exact --until-fail
 #
 about: PostgreSQL without synchronous commits loses them when it loses power
 target: { name: postgres, options: { synchronous_commit: off } }

@@ -3,6 +3,8 @@
 # At the level READ COMMITTED, which is PostgreSQL's default, a transaction can see one half of another transaction: read
 # skew.
 #
+#     chaos run workloads/postgres-read-skew.yaml -n 20 --fail-fast
+#
 about: PostgreSQL's read committed shows half of a transaction
 target: { name: postgres, options: { isolation: read-committed } }
 nodes: 1

@@ -3,6 +3,8 @@
 # At the level REPEATABLE READ, PostgreSQL gives each transaction a snapshot. Two transactions can then each read what
 # the other one is about to change: write skew. The fix is in postgres-serializable.yaml.
 #
+#     chaos run workloads/postgres-write-skew.yaml -n 20 --fail-fast
+#
 about: PostgreSQL's repeatable read allows write skew
 target: { name: postgres, options: { isolation: repeatable-read } }
 nodes: 1

@@ -2,7 +2,7 @@
 #
 # By default Redis fsyncs its log once a second, so a power cut loses the writes of the last moments, acknowledged or not:
 #
-#     chaos run workloads/redis-power-lost.yaml --exact
+#     chaos run workloads/redis-power-lost.yaml --exact --until-fail
 #
 about: Redis with its default fsync policy loses acknowledged writes when all machines lose power
 target: { name: redis, options: { appendfsync: everysec } }

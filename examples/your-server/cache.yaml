@@ -1,4 +1,7 @@
 # yaml-language-server: $schema=../../docs/workload.schema.json
+#
+#     chaos run examples/your-server/cache.yaml --exact --until-fail
+#
 about: one server in Python whose threads have a race, which exact runs find
 target:
   run: python3 examples/your-server/cache.py

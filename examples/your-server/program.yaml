@@ -1,4 +1,7 @@
 # yaml-language-server: $schema=../../docs/workload.schema.json
+#
+#     chaos run examples/your-server/program.yaml --until-fail
+#
 about: the same server with a client program
 target:
   run: python3 examples/your-server/server.py
