@@ -69,6 +69,15 @@ fn an_ordinary_user_gets_the_same_run_with_few_files_and_dockers_seccomp_rule() 
     assert_eq!(output("ulimit -n 1024; ./deny personality ./deny madvise"), usual);
 }
 
+/// This holds on any CPU, so `Need::FastPath` cannot hide a fast path that has stopped working.
+#[test(slow, needs(Kernel))]
+fn doctor_says_whether_this_cpu_has_the_fast_path() {
+    let has_keys = fs::read_to_string("/proc/cpuinfo").unwrap().contains(" ospke");
+    let doctor = sh(&Home::new(), "CHAOS_FAST_PATH=1 \"$CHAOS\" doctor");
+    assert!(doctor.words().contains(" fast path "), "{doctor}");
+    assert_eq!(doctor.words().contains("ok fast path"), has_keys, "{doctor}");
+}
+
 #[test(slow, needs(FastPath, Program("cc")))]
 fn doctor_says_what_rules_out_the_fast_path() {
     let home = compiled();
