@@ -111,11 +111,6 @@ impl TargetPlan {
         self.server.as_ref().is_some_and(ServerPlan::is_election)
     }
 
-    /// Whether it reports who becomes leader, but not who steps down.
-    pub fn hides_step_downs(&self) -> bool {
-        self.server.as_ref().is_some_and(|server| !server.reports_step_downs())
-    }
-
     pub fn has_client_program(&self) -> bool {
         self.server.as_ref().is_some_and(|server| matches!(server.client, ClientRules::Program(_)))
     }

@@ -121,7 +121,8 @@ impl Amounts {
         self.0.push(Ladder { amount, steps: steps.collect(), measured: None });
     }
 
-    /// Bytes can be listed only when the size of the program's values is known.
+    /// Bytes can be listed only when the size of the program's values is known: at the start if the workload states
+    /// `max_value_size`, and otherwise after the first run.
     fn add_bytes(&mut self, state: &mut State, value_size: u32) {
         let fits = |step: &u32| {
             let megabytes = FIRST_MEGABYTES * FACTOR.pow(*step);

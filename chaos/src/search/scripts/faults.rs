@@ -90,9 +90,14 @@ impl Faults {
         }
         let preferred = self.of_any.iter().filter(|it| self.has_restarts || !it.kills());
         let outage =
-            pick(preferred, as_outage, rng).or_else(|| pick(self.of_any.iter(), as_outage, rng));
+            pick(preferred, as_outage, rng).or_else(|| pick(self.of_any.iter(), as_outage, rng))?;
+        Some(self.sometimes_vanishing(outage, rng))
+    }
+
+    /// Replaces half of the kills by `vanish`. That is no candidate of its own, so that it makes crashes no more frequent.
+    fn sometimes_vanishing(&self, outage: Fault, rng: &mut Rng) -> Fault {
         match (&outage, &self.vanish) {
-            (Some(Fault::Kill(_)), Some(vanish)) if rng.below(2) == 0 => Some(vanish.clone()),
+            (Fault::Kill(_), Some(vanish)) if rng.below(2) == 0 => vanish.clone(),
             _ => outage,
         }
     }
