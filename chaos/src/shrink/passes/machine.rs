@@ -143,7 +143,7 @@ fn remove_events(shrinker: &mut Shrinker<'_>, ids: Vec<u32>) {
 
 #[cfg(test)]
 mod tests {
-    use super::{Dimension, Machine, Plan, search, search_another_schedule};
+    use super::{Dimension, Events, Machine, Plan, Shrinker, search, search_another_schedule};
     use crate::plan::Date;
     use crate::shrink::tests::Stub;
 
@@ -155,7 +155,13 @@ mod tests {
         }
     }
 
-    fn shrunk(fails: &(dyn Fn(&Plan, &[u32]) -> bool + Sync)) -> Machine {
+    type Fails<'a> = dyn Fn(&Plan, &[u32]) -> bool + Sync + 'a;
+
+    fn shrunk(fails: &Fails<'_>) -> Machine {
+        shrunk_by(&[search], fails)
+    }
+
+    fn shrunk_by(steps: &[fn(&mut Shrinker<'_>, Events)], fails: &Fails<'_>) -> Machine {
         let whole = Plan { seed: 105, preemption: true, ..crate::shrink::tests::plan(1) };
         let whole = whole.clone().on(Machine::varied(&whole, Date::UNNAMED.next_noon()));
         assert!(fails(&whole, &ids(&whole)));
@@ -163,8 +169,9 @@ mod tests {
             &whole,
             &|plan| fails(plan, &ids(plan)).then_some(plan.duration),
             |shrinker| {
-                search(shrinker, |shrinker| ids(&shrinker.plan));
-                search_another_schedule(shrinker, |shrinker| ids(&shrinker.plan));
+                for step in steps {
+                    step(shrinker, |shrinker| ids(&shrinker.plan));
+                }
                 true
             },
         );
@@ -193,12 +200,26 @@ mod tests {
 
     #[test]
     fn a_failure_that_needs_all_events_by_chance_is_shrunk_in_another_schedule() {
-        let left = shrunk(&|plan, ids| match Machine::of(plan).preemption {
+        let fails = |plan: &Plan, ids: &[u32]| match Machine::of(plan).preemption {
             Some(105) => ids.len() == 100,
             Some(strategy) => strategy % 20 == 0 && ids.contains(&7),
             None => false,
+        };
+        assert_eq!(shrunk(&fails).events.unwrap().len(), 100);
+        assert_eq!(shrunk_by(&[search, search_another_schedule], &fails).events, Some(vec![7]));
+    }
+
+    #[test]
+    fn a_failure_that_always_needs_most_events_gets_only_one_more_schedule() {
+        let strategies = std::sync::Mutex::new(std::collections::BTreeSet::new());
+        let left = shrunk_by(&[search, search_another_schedule], &|plan, ids| {
+            if ids.len() < 100 {
+                strategies.lock().unwrap().extend(Machine::of(plan).preemption);
+            }
+            ids.len() > 95
         });
-        assert_eq!(left.events, Some(vec![7]));
+        assert!(left.narrowed && left.without(&[Dimension::Preemption]).is_ordinary());
+        assert_eq!(strategies.into_inner().unwrap().len(), 2);
     }
 
     #[test]
