@@ -29,34 +29,34 @@ pub(super) struct File {
     /// The system under test.
     #[schemars(with = "TargetFile")]
     pub(super) target: Option<Spanned<TargetFile>>,
-    /// The number of nodes: 1 to 25, 5 by default, and 1 for an `image`. If this or another number is a list, each seed
+    /// The number of nodes: 1 to 25, 5 by default, and 1 for an `image`. From a list such as `[3, 5]`, each seed
     /// samples one value.
     #[schemars(with = "Option<OneOf<u16>>")]
     pub(super) nodes: Option<Spanned<OneOf<String>>>,
     /// The number of concurrent clients: 1 to 100, 5 by default.
     #[schemars(with = "Option<OneOf<u16>>")]
     pub(super) clients: Option<Spanned<OneOf<String>>>,
-    /// How long clients work and faults are injected: by default 2500ms (8s with containers), plus the time of long
-    /// faults. Setting it limits the search (`chaos help search`).
+    /// How long clients work and faults are injected: by default 2500ms (8s with containers), or longer in runs with
+    /// long outages. Setting it turns off most of the search (`chaos help search`).
     pub(super) duration: Option<Spanned<Time>>,
     /// The total rate at which clients start operations: 150/s by default, and 30/s with containers or a `command`
     /// client.
     #[schemars(with = "Option<OneOf<Rate>>")]
     pub(super) rate: Option<Spanned<OneOf<String>>>,
-    /// The number of keys that clients share: 1 to 10000, 3 by default, and 40 for `api: consensus`. Without this
-    /// setting, some runs of a key-value store use at most 60 further keys.
+    /// The number of keys that clients share: 1 to 10000, 3 by default, and 40 for `api: consensus`. If it is unset,
+    /// some runs use more keys.
     #[schemars(with = "Option<OneOf<u16>>")]
     pub(super) keys: Option<Spanned<OneOf<String>>>,
     /// How many keys are in use at a time: all by default. With fewer, clients move on to new keys during the run.
     #[schemars(with = "Option<u16>")]
     pub(super) hot_keys: Option<Spanned<String>>,
-    /// The operations with their relative weights, such as `{ get: 2, put: 1 }`: the target's own by default.
+    /// The operations with their relative weights, such as `{ get: 2, put: 1 }`. The default depends on the target.
     pub(super) operations: Option<Spanned<OneOf<BTreeMap<String, u32>>>>,
     /// Pads the values of `put`, `cas` and `enqueue` to various sizes up to this one: 0B to 1MB. By default only some
     /// exact runs pad values.
     pub(super) max_value_size: Option<Spanned<ValueSize>>,
-    /// The timeouts of clients: by default `{ attempt: 300ms, operation: 1s }`, or longer if your server's first
-    /// responses are slow.
+    /// The timeouts of one request and of a whole operation: by default `{ attempt: 300ms, operation: 1s }`, or longer
+    /// if your server's first responses are slow.
     #[serde(default)]
     pub(super) timeouts: TimeoutsFile,
     /// How many times a client resends a write whose outcome is unknown, with the same `${request_id}`: 0 to 100, 0 by
@@ -70,7 +70,7 @@ pub(super) struct File {
     /// Whether nodes get four CPUs, and their threads are preempted between instructions: false by default. True
     /// implies `--exact`.
     pub(super) preemption: Option<bool>,
-    /// The behaviour of links while no fault is active: fast and lossless by default.
+    /// The permanent behaviour of links, with the keys of the step `links`: fast and lossless by default.
     #[serde(default)]
     pub(super) network: LinksFile,
     /// The faults to inject repeatedly: by default `kill`, `pause`, `links` and `partition`, or more (see
@@ -78,28 +78,27 @@ pub(super) struct File {
     pub(super) faults: Option<Vec<Spanned<FaultFile>>>,
     /// A predefined set of faults (`chaos help faults`): `basic` by default, and `extended` with containers.
     pub(super) default_faults: Option<DefaultFaults>,
-    /// A script that replaces the random faults. Background clients then run only if you set `clients`. `duration`
-    /// becomes the script's time limit: 120s by default, or a minute more than all its waits.
+    /// A script that replaces the random faults, and the random operations unless you set `clients`. `duration` becomes
+    /// its time limit: by default the sum of its waits plus a minute, but at least 120s.
     pub(super) steps: Option<Spanned<Steps>>,
     /// Whether each seed samples which faults are on, how often they occur and how long they last (swarm testing): true
-    /// by default. Seeds then also vary some of the target's `options`, unless the workload sets them.
+    /// by default. Seeds then also vary some `options` that the workload leaves unset.
     pub(super) swarm: Option<bool>,
     /// The last part of `duration`, in which clients work without faults: 0s by default.
     pub(super) calm: Option<Spanned<Time>>,
-    /// The operation for the final reads: the target's own by default.
+    /// The operation for the final reads. The default depends on the target.
     pub(super) read: Option<Spanned<String>>,
-    /// How soon after the last fault the cluster must serve again. By default unmodified programs have no deadline, and
-    /// chaos waits about 6 minutes for them. Rust protocols, and defaults that derive from this key, use 3s (30s with
-    /// containers).
+    /// How soon after the last fault the cluster must serve again. By default Rust protocols get 3s, and other programs
+    /// at least 6 minutes. If it is unset, `failover` and `drill` assume 3s (30s with containers).
     pub(super) recovery: Option<Time>,
-    /// Whether a run ends by killing nodes one by one until a bare majority is left. The cluster must serve within
+    /// Whether each run ends by killing nodes one by one until a bare majority is left. The cluster must serve within
     /// `recovery` after each kill. True by default for the built-in Raft, Multi-Paxos, Paxos and ZAB.
     pub(super) drill: Option<Spanned<bool>>,
     /// Whether one run in four ends with a tour: one bare majority after another must serve while the other nodes are
     /// cut off. False by default.
     pub(super) tour: Option<Spanned<bool>>,
-    /// The time between the last fault and the final reads: usually 0s by default. If you set it, nodes must have
-    /// converged by then. Otherwise an unmodified program has no such deadline.
+    /// The time between the last fault and the final reads: by default 0s, or longer if replicas must converge. If you
+    /// set it, later convergence is a violation.
     pub(super) settle: Option<Time>,
     /// How soon a healthy, connected majority must have a leader during a fault: a third of `recovery` by default. The
     /// properties `availability` and `leadership` check it.
@@ -107,35 +106,36 @@ pub(super) struct File {
     /// For `api: lock`: how long a lock is valid after its owner has sent `acquire` or `renew`, from 100ms to 2m. By
     /// default locks never expire.
     pub(super) lease: Option<Spanned<Time>>,
-    /// For a store that flushes asynchronously: a crash may lose the writes of this period before it, such as `200ms`.
+    /// For a store that flushes asynchronously: with `200ms`, a crash may lose the writes of the last 200ms.
     pub(super) may_lose: Option<Spanned<Time>>,
-    /// Whether a queue or a `submit` API may lose messages: false by default. With true, it must never deliver a
-    /// message twice.
+    /// Whether a queue or a `submit` API may lose messages: false by default. With true, duplicate deliveries are
+    /// violations.
     pub(super) at_most_once: Option<Spanned<bool>>,
     /// A property that the workload violates on purpose. The campaign fails if no run violates it.
     #[schemars(with = "Option<PropertySchema>")]
     pub(super) expect: Option<Spanned<Property>>,
-    /// Findings that do not fail the campaign. Maps the id of each to your reason for accepting it.
+    /// Findings that do not fail the campaign. Maps each finding's id to your reason.
     #[serde(default)]
     #[schemars(with = "std::collections::BTreeMap<String, String>")]
     pub(super) accept: std::collections::BTreeMap<String, Spanned<Option<String>>>,
-    /// The codes of warnings that `--deny-warnings` ignores, such as `fault-left-out`. Reports list them as notes.
+    /// The codes of warnings that `--deny-warnings` ignores, such as `fault-left-out`.
     #[serde(default)]
     #[schemars(with = "Vec<String>")]
     pub(super) allow_warnings: Vec<Spanned<String>>,
-    /// The sequential specification of the history: the target's own by default.
+    /// The data type that the history is checked against, such as `kv` (see `chaos list`). The default depends on the
+    /// target.
     pub(super) model: Option<Spanned<String>>,
     /// The consistency model of reads: `linearizable` by default. Weaker models are `eventual`, `read-your-writes` and
     /// `monotonic-reads`.
     #[schemars(with = "Option<OneOf<String>>")]
     pub(super) consistency: Option<Spanned<OneOf<String>>>,
-    /// The properties to check: the target's own by default.
+    /// The properties to check. The default depends on the target.
     #[schemars(with = "Option<Vec<PropertySchema>>")]
     pub(super) checks: Option<Vec<Property>>,
     /// Whether a logged crash, such as a panic of one thread, violates `no-crash` although the node keeps running: true
     /// by default. `{ allow: [REGEX] }` ignores crashes whose message or stack trace matches.
     pub(super) logged_crashes: Option<Spanned<LoggedCrashes>>,
-    /// Your own rules, which the property `invariants` checks.
+    /// Your own checker programs and forbidden log lines (`chaos help invariants`).
     #[serde(default)]
     #[schemars(with = "Vec<Invariant>")]
     pub(super) invariants: Vec<Spanned<Invariant>>,
@@ -143,12 +143,12 @@ pub(super) struct File {
     /// checks them (`chaos help invariants`).
     #[schemars(with = "Option<Refusals>")]
     pub(super) refusals: Option<Spanned<Refusals>>,
-    /// Alternative sets of keys. Each seed samples one set, which overrides the keys of the workload.
+    /// Alternative configurations. Each seed samples one, whose settings override those of the workload.
     #[serde(default)]
     pub(super) variants: Vec<VariantFile>,
     /// The maximum number of leader changes per minute, for the property `stability`: 60 by default.
     pub(super) leader_changes: Option<u32>,
-    /// The limit on the mean number of messages between nodes per operation, which the property `efficiency` checks.
+    /// The limit on the mean number of messages between nodes per operation, for the property `efficiency`.
     pub(super) messages_per_operation: Option<u32>,
 }
 

@@ -42,8 +42,8 @@ pub(super) struct TargetSettings {
     /// The shell command that starts a node of your own server (`chaos help servers`). `chaos run FILE -- COMMAND`
     /// overrides it.
     run: Option<Spanned<String>>,
-    /// Instead of `run`: a Compose file, or several that override each other in order. Paths are relative to the
-    /// workload, or else to the working directory.
+    /// Instead of `run`: a Compose file, or several that override each other in order. chaos looks beside the workload
+    /// file, and then in the working directory.
     compose: Option<Spanned<OneOf<String>>>,
     /// The Compose service that clients talk to, or several that form a cluster: by default the only service that
     /// publishes a port.
@@ -52,9 +52,11 @@ pub(super) struct TargetSettings {
     profiles: Option<Spanned<Vec<String>>>,
     /// Compose services to leave out. The other services do not wait for them.
     without: Option<Spanned<Vec<String>>>,
-    /// The memory that all nodes and their files share in an exact run: 2GiB by default, or more for containers with limits.
+    /// The memory that all nodes and their files share in an exact run: 2GiB by default, or more for containers with
+    /// memory limits.
     memory: Option<Bytes>,
-    /// The size of a node's disk in an exact run with disk faults: 1GiB by default, and `memory` for containers.
+    /// The size of a node's disk in an exact run with disk faults: by default 1GiB, or the value of `memory` for
+    /// containers.
     disk: Option<Bytes>,
     /// The container image in which nodes run. Then `run` is optional, and replaces the image's entrypoint.
     image: Option<String>,
@@ -70,41 +72,43 @@ pub(super) struct TargetSettings {
     first_boot: Option<Spanned<FirstBoot>>,
     /// Whether the standard output of nodes is a terminal. Set it if log lines arrive late.
     terminal: Option<bool>,
-    /// How clients talk to your server: the command of a client program, `redis`, `maelstrom`, or the rules below.
+    /// How clients talk to your server: the command of a client program, `redis`, `maelstrom`, or a map of rules
+    /// (`chaos help clients`).
     client: Option<Spanned<ClientRules>>,
     /// Commands and requests that run once after all nodes have started, such as migrations or a login.
     setup: Option<Spanned<Vec<SetupStep>>>,
     /// Instead of `client`: your own test suite, such as `pytest tests/e2e`. A test that passes twice before the faults
     /// must pass after them.
     tests: Option<Spanned<Suite>>,
-    /// A path or glob for the JUnit XML that `tests` or `test` writes. The command fails if that XML has no test.
+    /// A path or glob for the JUnit XML that `tests` or `test` writes. XML without any test counts as a failure.
     test_results: Option<Spanned<String>>,
     /// The client API of your server (see `chaos list`): `kv` by default, or `submit` if the client has a rule for
     /// `submit`. With `none`, you define all `operations`.
     api: Option<Spanned<String>>,
-    /// A regular expression for the line that a node logs when it becomes leader. The first group is the term.
+    /// A regular expression for the line that a node logs when it becomes leader. The first capture group is the term.
     leader: Option<Spanned<String>>,
-    /// A regular expression for the line that a node logs when it accepts a leader. The first unnamed group is the
-    /// leader's name or address.
+    /// A regular expression for the line that a node logs when it accepts a leader. The first unnamed capture group is
+    /// the leader's name or address.
     follows: Option<Spanned<String>>,
-    /// A regular expression for the line that a leader logs when it steps down. The first group is the new term.
+    /// A regular expression for the line that a leader logs when it steps down. The first capture group is the new
+    /// term.
     steps_down: Option<Spanned<String>>,
     /// An HTTP request that asks each node for the leader, ten times a second.
     status: Option<Spanned<StatusRequest>>,
-    /// Your program's names for its nodes: a list, or a template such as `node${index}`.
+    /// Your program's names for its nodes: a list, or a template such as `node${index}` for `node0`, `node1` and so on.
     names: Option<Spanned<NodeNames>>,
     /// The format of each node in `CHAOS_PEERS` and `CHAOS_CLUSTER`: `${ip}:${port}` by default (`chaos help servers`).
     peers: Option<Spanned<Peers>>,
     /// For nodes that find each other on 127.0.0.1: the port of each node, as in `[8001, 8002, 8003]`.
     localhost: Option<Spanned<Vec<LocalPorts>>>,
-    /// A regular expression for the line that a node logs when it is ready. By default chaos waits for the response to
-    /// a first read.
+    /// A regular expression for the line that a node logs when it is ready. By default chaos waits until a read gets a
+    /// response.
     ready: Option<Spanned<String>>,
     /// Your server's port for clients, if it is fixed. By default chaos chooses one, and passes it in `CHAOS_PORT`.
     port: Option<Spanned<u16>>,
     /// How long your cluster may take to boot: 10s by default, and 60s with containers.
     patience: Option<Time>,
-    /// The user that nodes run as. Choose `ordinary` for programs that refuse to run as root.
+    /// The user that nodes run as: `own` (the default) appears as root, and `ordinary` is unprivileged.
     user: Option<User>,
     /// The new version for the fault `upgrade`: a command, an image or a Compose file (`chaos help operators`).
     upgrade: Option<String>,
@@ -113,24 +117,24 @@ pub(super) struct TargetSettings {
     /// Environment variables that chaos passes on to nodes and client programs, such as `[TOKEN]`.
     #[serde(default)]
     env: Vec<String>,
-    /// Maps regular expressions for log lines to what a node promises by logging them: `'at term (\d+)': term >= $1`.
-    /// The property `promises` checks them.
+    /// Log lines that a node must never contradict (`chaos help invariants`). With `'at term (\d+)': term >= $1`, a
+    /// node's logged term must never decrease.
     #[serde(default)]
     promises: BTreeMap<String, String>,
     /// Instead of `run`: groups of nodes that differ, such as app servers and their database. Clients talk to the first
     /// role.
     roles: Option<Spanned<Vec<RolePlan>>>,
-    /// Instead of `client`: a directory of Antithesis test templates, or whether to run the templates in the images. By
-    /// default chaos runs any that it finds there.
+    /// Instead of `client`: a directory of Antithesis test templates. By default chaos runs the templates in the
+    /// container images, and `false` prevents that.
     templates: Option<Spanned<Templates>>,
-    /// Instead of `run` and `client`: one command that must exit with 0.
+    /// Instead of `run` and `client`: a test command that must exit with 0 (`chaos help tests`).
     test: Option<Spanned<TestPlan>>,
     /// A deliberate bug to turn on in the target (see `chaos list`).
     mutant: Option<Spanned<String>>,
-    /// For a Rust protocol: a program that hosts each node in place of chaos. chaos starts it with
-    /// `node <target> --config <json>`. Seeds do not vary its `options`.
+    /// Rarely needed: the command of another executable, such as an older build of chaos, that runs each node of a Rust
+    /// protocol.
     program: Option<Spanned<Vec<String>>>,
-    /// The target's own settings: see its README.
+    /// The settings of a built-in target: see its README.
     #[serde(default)]
     #[schemars(with = "BTreeMap<String, serde_json::Value>")]
     options: BTreeMap<String, Spanned<Value>>,

@@ -78,7 +78,7 @@ impl Schema {
         if !shared.is_empty() {
             let _ = write!(
                 self.out,
-                "As for `kill`: {}.\n{}",
+                "Keys as for `kill`: {}.\n{}",
                 shared.join(", "),
                 if rows.is_empty() { "" } else { "\n" }
             );

@@ -45,7 +45,7 @@ keys! {
         rate: Option<Spanned<Percent>>,
         /// How far clocks jump: 500ms by default.
         jump: Option<Spanned<Time>>,
-        /// How long a clock of kind `strobe` runs fast, and then slow: 20ms by default.
+        /// A `strobe` clock alternates between fast and slow at this interval: 20ms by default.
         period: Option<Spanned<Time>>,
     }
 }

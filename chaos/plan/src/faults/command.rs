@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 
 pub const KIND: Kind = Kind {
     name: "command",
-    about: "a command of yours runs, such as a failover, and perhaps another that heals it",
+    about: "your shell command runs, for example to trigger a failover",
     by_default: false,
     outage: None,
 };
@@ -34,8 +34,7 @@ keys! {
         restart: Option<bool>,
         /// The nodes for which the command runs: `[one]` by default.
         victims: Option<Victims>,
-        /// The time limit of `run`: 30s by default. `heal` has a separate limit of the same length, which all its
-        /// attempts share.
+        /// The time limit of `run`: 30s by default. All attempts of `heal` together get the same time again.
         timeout: Option<Time>,
     }
 }

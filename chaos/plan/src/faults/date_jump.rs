@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 
 pub(super) const KIND: Kind = Kind {
     name: "date-jump",
-    about: "the date jumps ahead on all nodes, and stays",
+    about: "the date jumps ahead on all nodes, permanently",
     by_default: false,
     outage: None,
 };

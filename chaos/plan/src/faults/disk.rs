@@ -20,7 +20,7 @@ use std::fmt;
 
 pub const KIND: Kind = Kind {
     name: "disk",
-    about: "disks are slow or broken; in the simulator and exact runs also full or corrupt, and in exact runs unreadable",
+    about: "disks are slow, fail, fill up or corrupt data, depending on the mode (`chaos help faults`)",
     by_default: false,
     outage: None,
 };

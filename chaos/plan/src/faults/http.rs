@@ -19,7 +19,7 @@ use std::fmt;
 
 pub const KIND: Kind = Kind {
     name: "http",
-    about: "requests between nodes get 429, 500 or 503, or are late, before or after they took effect, or their responses end early",
+    about: "HTTP requests between nodes fail or are delayed, before or after they take effect, or get truncated responses",
     by_default: false,
     outage: None,
 };

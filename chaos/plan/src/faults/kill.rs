@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 pub const KIND: Kind = Kind {
     name: "kill",
-    about: "nodes are killed and start again; those written for chaos lose what they had not synced",
+    about: "nodes are killed and start again; Rust protocols lose what they had not fsynced",
     by_default: true,
     outage: Some(Outage::Killed),
 };

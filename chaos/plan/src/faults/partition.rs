@@ -16,8 +16,8 @@ use serde::{Deserialize, Serialize};
 
 pub const KIND: Kind = Kind {
     name: "partition",
-    about: "partitions: halves, one, leader, majority-ring, bridge, one-way, flaky, deaf-leader, chain, \
-            only-leader",
+    about: "links are cut in one of these shapes: halves, one, leader, majority-ring, bridge, one-way, flaky, \
+            deaf-leader, chain, only-leader",
     by_default: true,
     outage: None,
 };
@@ -80,7 +80,7 @@ impl Partition {
     }
 }
 
-/// The shape of a partition.
+/// The shape of a partition. `chaos schema` describes each one:
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
 )]

@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 
 pub const KIND: Kind = Kind {
     name: "power-cut",
-    about: "machines lose power, and what nodes had not synced is lost",
+    about: "machines lose power, and what nodes had not fsynced is lost",
     by_default: false,
     outage: Some(Outage::Killed),
 };

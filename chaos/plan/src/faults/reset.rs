@@ -29,7 +29,7 @@ keys! {
         victims: Option<Victims>,
         /// The share of TCP data segments that trigger a reset: 10% by default.
         share: Option<Percent>,
-        /// Resets connections only at this stage, and only between nodes.
+        /// Resets only connections between nodes: just after they are accepted, or after part of a segment has arrived.
         at: Option<ResetStage>,
     }
 }

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 
 pub const KIND: Kind = Kind {
     name: "slow",
-    about: "nodes need longer for every step",
+    about: "nodes stall briefly, again and again",
     by_default: false,
     outage: None,
 };
@@ -24,7 +24,7 @@ keys! {
     pub struct SlowFile, lasts 500 ms {
         /// The affected nodes: `[one, minority, leader]` by default.
         victims: Option<Victims>,
-        /// How long a victim stalls at each step, which for a process is about 1ms of running: 2ms by default.
+        /// The length of each stall: 2ms by default. A process runs for about 1ms between stalls.
         step: Option<Time>,
     }
 }

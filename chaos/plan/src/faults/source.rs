@@ -120,11 +120,11 @@ macro_rules! keys {
             $(#[$about])*
             pub struct $name, lasts $lasts ms {
                 $($keys)*
-                /// Limits the fault to links between two victims, such as `[web, db]`.
+                /// Affects only links between two victims, such as `[web, db]`.
                 between: Option<$crate::faults::source::Victims>,
-                /// Limits the fault to links from this victim.
+                /// Affects only traffic from this victim.
                 from: Option<$crate::notation::Spanned<$crate::faults::source::Victim>>,
-                /// Limits the fault to links to this victim.
+                /// Affects only traffic to this victim.
                 to: Option<$crate::notation::Spanned<$crate::faults::source::Victim>>,
             }
         }
@@ -148,12 +148,13 @@ macro_rules! keys {
         #[serde(deny_unknown_fields)]
         pub struct $name {
             $($keys)*
-            /// The event that each injection waits for, such as `election`. By default chaos samples one, unless
-            /// `swarm` is false.
+            /// The event that each injection waits for, such as `election` (`chaos help workloads`). By default chaos
+            /// samples one, or waits for none if `swarm` is false.
             when: Option<$crate::faults::When>,
-            /// The mean time between two injections: 800ms by default.
+            /// The mean time between two injections: 800ms by default. Containers quadruple the defaults of `every` and
+            /// `lasts`.
             every: Option<$crate::notation::Spanned<$crate::notation::units::Time>>,
-            #[doc = concat!("The mean duration of the fault: ", $lasts, "ms by default.")]
+            #[doc = concat!("The mean duration: ", $lasts, "ms by default.")]
             lasts: Option<$crate::notation::units::Time>,
         }
 

@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 
 pub const KIND: Kind = Kind {
     name: "upgrade",
-    about: "one node after the other stops, and starts with the version that `upgrade` of your target names",
+    about: "nodes restart one by one with the version in the target's `upgrade`",
     by_default: false,
     outage: Some(Outage::Killed),
 };
@@ -28,7 +28,7 @@ keys! {
         signal: Option<Signal>,
         /// As in `terminate`.
         grace: Option<Time>,
-        /// Whether a complete upgrade is rolled back and then repeated: false by default.
+        /// Whether nodes return to the old version once all are upgraded, and then upgrade again: false by default.
         rollback: Option<bool>,
     }
 }

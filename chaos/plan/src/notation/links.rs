@@ -20,7 +20,7 @@ pub struct LinksFile {
     pub duplicate: Option<Percent>,
     /// The share of messages that are held back, so that later ones overtake them.
     pub reorder: Option<Percent>,
-    /// The longest time that a message is held back: 10ms by default.
+    /// The longest time that `reorder` holds a message back: 10ms by default.
     pub hold: Option<Time>,
     /// Whether messages arrive in order and without duplicates despite faults, as with TCP: false by default.
     pub ordered: Option<bool>,

@@ -45,7 +45,7 @@ pub struct HttpRules {
     /// Instead of `http`, the command that each operation runs, without a shell: `./kvctl ${address} get ${key}`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub command: BTreeMap<String, Rule>,
-    /// Whether the command keeps running, and reads the `input` of each request in turn.
+    /// Whether `command` starts a long-lived process, which reads each rule's `input` from standard input.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub console: bool,
     /// Whether requests are sent over TLS. The server's certificate is not verified.
@@ -64,21 +64,21 @@ pub struct HttpRules {
     /// Where a `redirect` response names the node to try, such as `/leader`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub redirect_to: Option<Locator>,
-    /// The responses, besides 412, which mean that a `cas` or an `acquire` found another state.
+    /// The responses, besides 412, which mean that a `cas` found another value, or an `acquire` found the lock held.
     #[serde(default, skip_serializing_if = "Matchers::is_empty")]
     pub mismatch: Matchers,
     /// Whether the status 202 acknowledges a write. By default the outcome of such a write is unknown.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub accepted: bool,
-    /// Headers of all requests, such as `Authorization: Bearer ${TOKEN}`. `TOKEN` is a captured value or an environment
-    /// variable.
+    /// Headers of all requests, such as `Authorization: Bearer ${TOKEN}`. `TOKEN` comes from a `capture` or from the
+    /// environment.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub headers: BTreeMap<String, String>,
     /// Where a response has a read's result, such as `/value` or `VALUE (.*)`. For HTTP the default is the whole body.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub value: Option<Locator>,
-    /// The condition that a response must meet to count as success. By default any 2xx does, or for `tcp` and `command`
-    /// a line that begins with `OK`.
+    /// The condition that a response must meet to count as success. For HTTP the default is any 2xx. For `tcp` and
+    /// `command`, see `chaos help clients`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ok: Option<Condition>,
 }
@@ -134,19 +134,21 @@ pub struct DetailedRule {
     /// Where the response has the result, such as `/items` or `{ header: Location }`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub value: Option<Locator>,
-    /// For a list of objects, JSON Pointer to the element in each, such as `/sku`.
+    /// If a read returns a list of objects: the JSON Pointer to the value in each, such as `/sku`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub each: Option<String>,
-    /// JSON Pointer to the id that the server chose (`/id` by default), or a regular expression with a group.
+    /// Where the response has a new object's id: a JSON Pointer (`/id` by default), or a regular expression with a
+    /// group.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub id: Option<String>,
-    /// Values of the response that later requests use as `${name}`.
+    /// Values to extract from the response. With `{ cart: /id }`, later requests can use `${cart}`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub capture: BTreeMap<String, Locator>,
-    /// What the body of a 2xx response must have to count as success.
+    /// The condition that the response must meet to count as success.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ok: Option<Condition>,
-    /// For `confirm`: the condition which shows that the submission is done. By default any 2xx except 202 does.
+    /// For the operation `confirm`: the response which shows that a submitted job is done. The default is any 2xx
+    /// except 202.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub until: Option<Condition>,
     /// For a paginated list: where a page has the next URL or cursor. The default is the header `Link`.

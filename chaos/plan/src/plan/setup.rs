@@ -27,21 +27,21 @@ pub struct DetailedStep {
     /// A shell command that must exit with 0.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub run: Option<String>,
-    /// The service, role or node for this step. By default a request goes to the clients' server, and a command runs on
-    /// this machine.
+    /// The service, role or node that gets the request or runs the command. By default requests go where those of
+    /// clients go, and commands run on the host.
     #[serde(rename = "in", skip_serializing_if = "Option::is_none")]
     pub node: Option<String>,
-    /// Values of the response or the output that later steps, rules and headers use as `${name}`.
+    /// Values to extract from the response or output. With `{ token: /token }`, later steps and rules can use
+    /// `${token}`.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub capture: BTreeMap<String, Locator>,
-    /// What the response or the output must have.
+    /// The condition that the response or output must meet.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ok: Option<Condition>,
     /// More headers for this request.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub headers: BTreeMap<String, String>,
-    /// Whether the step is repeated when the session expires: true by default for steps that obtain the token or
-    /// cookies.
+    /// Whether the step is repeated when the login expires: true by default for steps that obtain the token or cookies.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub login: Option<bool>,
 }

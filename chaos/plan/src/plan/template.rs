@@ -52,7 +52,7 @@ fn reports() -> Vec<String> {
     vec!["reports".to_owned()]
 }
 
-/// The project's own tests: a command, or a map with `run` and `in`.
+/// Your tests: a command, or `{ run: COMMAND, in: SERVICE }` to run them in a container.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(
     untagged,

@@ -15,15 +15,15 @@ pub type Steps = Vec<Spanned<StepFile>>;
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum StepFile {
-    /// Injects one fault. It ends after its `lasts`, or else at an `end` step or with the script.
+    /// Injects one fault. Without `lasts`, it stays until a step ends it or the script is over.
     Inject(Box<InjectFile>),
-    /// Skips to the next `inject` as soon as a node reaches `point`. It needs an exact run.
+    /// The script continues, but skips to the next `inject` as soon as a node reaches `point`. Only for exact runs.
     Watch(WatchFile),
-    /// Ends the fault of the step that has this name in `as`.
+    /// `end: old` ends the fault that was injected with `as: old`.
     End(#[schemars(with = "String")] Spanned<String>),
-    /// Sends one operation, and waits for it and any follow-up, such as the release of a lock.
+    /// Sends one operation, and waits for it and for any operation that it entails, such as `release` after `acquire`.
     Send(Box<SendFile>),
-    /// Waits for a reaction of the system.
+    /// Waits until the condition in `for` holds.
     Await(AwaitFile),
     /// Expects a leader that can reach a majority, now or before the timeout.
     AwaitLeader(AwaitLeaderFile),
@@ -31,38 +31,37 @@ pub enum StepFile {
     NoLeader(Time),
     /// Expects that no node enters a newer term during this time.
     SameTerm(Time),
-    /// Expects that these nodes stop leading within a time.
+    /// Expects that `nodes` stop leading before the timeout.
     StepsDown(StepsDownFile),
-    /// Isolates each of the nodes from all others.
+    /// Isolates each of `nodes` from every other node.
     Cut(NamedNodesFile),
-    /// Separates these nodes from the others.
+    /// Partitions the cluster into `nodes` and the rest.
     Split(NamedNodesFile),
-    /// Undoes each `cut` of the nodes.
+    /// Undoes each `cut` of `nodes`.
     Reconnect(NodesFile),
-    /// Ends all faults, except those that keep a node down.
+    /// Ends all faults, but restarts no killed node.
     Heal,
     /// Kills these nodes. Rust protocols lose what they had not fsynced.
     Kill(NamedNodesFile),
-    /// Restarts the nodes that are down, with their data.
+    /// Restarts those of `nodes` that are down, with their data.
     Start(NodesFile),
-    /// Starts one node if fewer than a majority are up.
+    /// Restarts one random node if fewer than a majority are up.
     KeepMajority,
-    /// Makes all links between nodes worse.
+    /// Degrades all links between nodes.
     Links(LinksFile),
     /// Submits concurrent writes of new values, each from its own client.
     Submit(SubmitFile),
-    /// Expects that everything in the last `submit` is acknowledged within this time.
+    /// Expects that all writes of the last `submit` are acknowledged within this time.
     Committed(Time),
     /// Expects that no new entry is committed during this time.
     NoCommit(Time),
-    /// Expects that within this time all nodes that are up and reach a majority have applied every
-    /// committed entry.
+    /// Expects that every running node that is connected to a majority applies all committed entries within this time.
     Agree(Time),
     /// Waits.
     Wait(Time),
     /// Waits for a random time.
     WaitBetween(BetweenFile),
-    /// Starts to count messages and bytes.
+    /// Starts the counters of the steps `messages` and `bytes`.
     Count,
     /// Expects that nodes have exchanged no more than `most` messages since `count`. Only for Rust protocols.
     Messages(MostFile),
@@ -101,7 +100,7 @@ pub struct InjectFile {
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct WatchFile {
-    /// The moment between two I/O operations of a thread, as a counterexample prints it: `sync:log.#>rename:log.#`.
+    /// An I/O point. `sync:log.#>rename:log.#` lies between a thread's fsync and rename of a file such as `log.7`.
     #[schemars(with = "String")]
     pub(super) point: Spanned<String>,
     /// The nodes to watch: all by default. An `inject` with the same `nodes` affects only the node that reached
@@ -142,7 +141,7 @@ pub struct SendFile {
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct AwaitFile {
-    /// What must happen.
+    /// One of `nodes` leads, new operations or writes succeed at `nodes`, or all `nodes` listen on TCP.
     #[serde(rename = "for")]
     pub(super) condition: Spanned<ConditionFile>,
     /// How many `operations` or `writes`: 1 by default.
@@ -156,7 +155,7 @@ pub struct AwaitFile {
     pub(super) not: Vec<Spanned<NodeRef>>,
     /// The timeout.
     pub(super) within: Time,
-    /// Whether the script continues after a timeout. By default it fails.
+    /// Whether the script continues after a timeout. By default the script fails.
     #[serde(default)]
     pub(super) optional: bool,
 }
