@@ -12,8 +12,8 @@ use chaos_property::{Definition, Run, Traced, Verdict};
 pub static PROPERTY: Definition = Definition {
     name: "log-durability",
     about: "a node holds the entries of its present term, also after a restart",
-    demands: "A node that has reported an entry must hold it until it enters a later term, also after a \
-        restart: the leader counts on it.",
+    demands: "A node that has reported a log entry must keep that entry, even across restarts, until \
+        the node enters a later term.",
     source: "Raft §5.3",
     timed: false,
     check,

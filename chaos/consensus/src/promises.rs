@@ -8,8 +8,8 @@ use rustc_hash::FxHashMap;
 pub static PROPERTY: Definition = Definition {
     name: "promises",
     about: "each node keeps what it promised, also after a restart",
-    demands: "What a node reports must fit its earlier promises, also after a restart: a number such as \
-        its term never falls, and a choice such as its vote never changes.",
+    demands: "A promised number, such as a node's term, must never fall, and a promised choice, such as \
+        its vote, must never change, even after a restart (`chaos help invariants`).",
     source: "",
     timed: false,
     check,

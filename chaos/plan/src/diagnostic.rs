@@ -151,12 +151,12 @@ diagnostics! {
     => ("no run has finished"),
     fix: "Give the campaign more time, or run this workload by itself";
 
-    /// A job of `--on` left runs undone, or `--budget` expired before a saved failure was rerun.
+    /// A Slurm or Kubernetes job left runs undone, or `--budget` expired before a failure in `regressions.jsonl` was rerun.
     Unknown "runs-missing" RunsMissing { seed: u64 }
     => ("runs are missing, the first with seed {seed}"),
     fix: "Continue the campaign with `chaos run --resume`";
 
-    /// No random fault had an observable effect.
+    /// A workload with random faults had several runs, and no fault took effect in any.
     Unknown "faults-untested" FaultsUntested
     => ("no fault took effect in any run, so the campaign has tested no fault"),
     fix: "Do more runs. If you have set a fault's timing, lower `every` or raise its `lasts`";
@@ -171,17 +171,17 @@ diagnostics! {
     => ("`{property}` is in `checks`, but had nothing to check in any run"),
     fix: "See `chaos help properties` for what it needs, or remove it";
 
-    /// In every run, an accepted finding such as a crash prevented a property's check.
+    /// In every run, a finding listed in `accept` prevented a property's check.
     Unknown "masked" Masked { property: Property }
     => ("`{property}` was checked in no run, because an accepted finding came first in each"),
     fix: "Add runs or other faults, so that some runs avoid the accepted finding, or leave the property out of `checks`";
 
-    /// In every run, the test runner stopped at an accepted failure.
+    /// In every run, the test runner stopped at a failure listed in `accept`.
     Unknown "tests-masked" TestsMasked
     => ("the runner stopped at an accepted failure in every run, so any later tests never ran"),
     fix: "Deselect the accepted test, or remove the flag that stops at the first failure";
 
-    /// A failure resembles an accepted finding, but the run that should confirm the match was inconclusive.
+    /// A failure resembles a finding in `accept`, but its control without that finding's faults was inconclusive.
     Unknown "acceptance-unproven" AcceptanceUnproven { id: String }
     => ("a failure may not be the accepted `{id}`, because its control without those faults was inconclusive"),
     fix: "Run the workload with `faults: []` to see why";
@@ -204,12 +204,12 @@ diagnostics! {
     /// A step of `setup` failed before any fault.
     Unknown "setup-failed" SetupFailed { step: usize }
     => ("step {step} of `setup` failed"),
-    fix: "Correct that step by its response or output, which the run reports";
+    fix: "Correct that step. The run reports its output";
 
     /// The server kept responding with 401 before any fault.
     Unknown "unauthorized" Unauthorized
     => ("the server rejects the client with 401"),
-    fix: "Send credentials in `headers`, or log in with `setup` (`chaos help orders`). If the account appears later, raise `patience`";
+    fix: "Send credentials in `headers`, or log in with `setup` (`chaos help orders`). If the server creates the account late, raise `patience`";
 
     /// Outside the faults, the client program exited three times in a row with the same error.
     Unknown "client-exits" ClientExits
@@ -224,7 +224,7 @@ diagnostics! {
     /// One kind of operation returned no result in any run.
     Unknown "operation-untested" OperationUntested { name: String }
     => ("no `{name}` gave a result, so it was not tested"),
-    fix: "Correct the client by the errors that `-v` prints, or remove the operation from `operations`";
+    fix: "Correct the client (`-v` prints its errors), or remove the operation from `operations`";
 
     /// No test of your suite passed twice before the faults.
     Unknown "suite-failed" SuiteFailed
@@ -249,7 +249,7 @@ diagnostics! {
     /// Too many operations had an unknown outcome to check `transfers` or `lock-liveness`.
     Warning "outcomes-unknown" OutcomesUnknown { property: Property }
     => ("`{property}` checked nothing, because each run had too many operations with an unknown outcome"),
-    fix: "`-v` prints their reasons. List responses that certainly changed nothing in `refused`, or add runs with fewer faults";
+    fix: "`-v` prints their errors. If a response means that nothing changed, list it in `refused`. Or add runs with fewer faults";
 
     /// A replica never responded to a client, led or followed.
     Warning "never-responded" NeverResponded { nodes: Vec<String> }
@@ -261,7 +261,7 @@ diagnostics! {
     => ("a control wiped all nodes after acknowledged writes and still passed, so this workload cannot see a loss of data"),
     fix: "Keep the data in `$CHAOS_DATA`, disable the client's cache, and keep the API's default property in `checks`";
 
-    /// No fault of a single run, a script or a replay had an observable effect. Allowing this warning also allows `faults-untested`.
+    /// No fault took effect, and the workload had only one run or has `steps`. With `no-effect` in `allow_warnings`, this warning also replaces `faults-untested`.
     Warning "no-effect" NoEffect
     => ("no fault took effect in any run"),
     fix: "With random faults, do more runs or leave out `--seed`. In `steps`, add a `wait` before the fault ends";
@@ -269,7 +269,7 @@ diagnostics! {
     /// Faults took effect, but no client or node reacted.
     Warning "faults-unnoticed" FaultsUnnoticed
     => ("no fault caused a failed request, a retry or a leader change, so failure handling was not tested"),
-    fix: "Do more runs. If a fault has `lasts`, raise it above the system's timeouts, and `duration` above that";
+    fix: "Do more runs. If a fault has `lasts`, raise it above the system's timeouts, and `duration` above `lasts`";
 
     /// The workload has faults that kill nodes, but no run injected one.
     Warning "no-restart" NoRestart
@@ -284,9 +284,9 @@ diagnostics! {
     /// A process on the last leader's node exited, and it may have been the leader itself.
     Warning "leader-unconfirmed" LeaderUnconfirmed
     => ("a process of the last leader has exited, so the cluster may have had no leader in the end"),
-    fix: "Let its supervisor print the `steps_down` line when the program exits, or add `status`";
+    fix: "Let its supervisor print a line that matches `steps_down` when the leader exits, or add `status`";
 
-    /// A fault was due several times, but its event never occurred, or it had no victim.
+    /// A fault was never injected, because its `when` event never occurred or it had no victim.
     Warning "fault-never-injected" FaultNeverInjected { kind: String, attempts: u64 }
     => ("`{kind}` was due {attempts} times, but was never injected"),
     fix: "Check its `victims`, and remove a `when` whose event the nodes do not report";
@@ -319,14 +319,14 @@ diagnostics! {
     /// Commands of an Antithesis test template were killed or skipped in every run.
     Warning "commands-unfinished" CommandsUnfinished { commands: Vec<String> }
     => ("these commands finished in no run: {}", quoted(commands, '`')),
-    fix: "Unless a run names another cause, raise `duration` or inject fewer kills";
+    fix: "If the runs report no other cause, raise `duration` or inject fewer kills";
 
     /// A test command exited with 0, but reported no test.
     Warning "exit-code-only" ExitCodeOnly
     => ("no test runner reported a test, so chaos relies on the exit code"),
     fix: "Let the runner print TAP, or name its JUnit XML with `--test-results`. Otherwise use `bash -eo pipefail`, so that a script hides no failure";
 
-    /// Assertions that should hold at least once never did.
+    /// Antithesis assertions such as `sometimes` never held.
     Warning "assertions-missed" AssertionsMissed { messages: Vec<String> }
     => ("these assertions never held, so what they describe was not tested: {}", quoted(messages, '"')),
     fix: "Do more runs, or add the load and the faults that reach them";
@@ -366,7 +366,7 @@ diagnostics! {
     => ("checked: {}. {excused} of {acknowledged} {}", promise.promise(), promise.unit()),
     fix: "Remove that key to forbid all losses";
 
-    /// Nothing checks the results of your own operations.
+    /// Nothing checks the results of operations that the workload defines.
     Warning "operations-unchecked" OperationsUnchecked { names: Vec<String> }
     => ("nothing checks the results of {}", quoted(names, '`')),
     fix: "Add a `check` program to `invariants`";
@@ -396,7 +396,7 @@ diagnostics! {
     => ("some runs are unknown, and they waited for a CPU"),
     fix: "Stop other programs, or run fewer clusters at once with `-j`";
 
-    /// A cluster recovered after its deadline, but only because other programs or runs took the CPUs.
+    /// A cluster recovered late, but only because the machine was overloaded.
     Warning "late-under-load" LateUnderLoad
     => ("some runs recovered after their deadline while other programs or runs took the CPUs"),
     fix: "Stop other programs, run fewer clusters at once with `-j`, or use `--exact`";
@@ -404,7 +404,7 @@ diagnostics! {
     /// chaos could not make a program flush each log line, for example because it is statically linked.
     Warning "log-buffered" LogBuffered { program: String }
     => ("`{program}` may keep its output in a buffer, where the patterns for its log do not see it"),
-    fix: "Add `terminal: true` to the target, and do not pipe the program's output. If the program flushes each line, add `terminal: false`";
+    fix: "Add `terminal: true` to the target, and do not pipe the program's output. If the program already flushes each line, `terminal: false` silences this warning";
 
     /// Released locks stayed unavailable until their lease expired.
     Warning "release-ignored" ReleaseIgnored
@@ -419,19 +419,19 @@ diagnostics! {
     /// One accepted id covers crashes at different lines of a function.
     Warning "accepted-crash-varies" AcceptedCrashVaries { id: String, sites: Vec<String> }
     => ("the accepted `{id}` has covered crashes at {}", listed(sites)),
-    fix: "Check each crash. A function or an error class of its own gives a crash another id";
+    fix: "Check each crash. A function or an error class is part of the id, so give each crash its own";
 
     /// An accepted crash has too little detail to identify it, such as only an exit status.
     Warning "accepted-crash-unspecific" AcceptedCrashUnspecific { id: String }
     => ("the accepted `{id}` says too little to be told from other crashes"),
     fix: "Let the program print its error or a stack trace, for Rust with `RUST_BACKTRACE=1`, and accept the new id";
 
-    /// A saved failure no longer occurs, but its test or operations did not succeed, or `--budget` expired.
+    /// A failure in `regressions.jsonl` did not recur, but its test or operations never succeeded, or `--budget` expired.
     Warning "fix-unverified" FixUnverified { failure: String, reason: String }
     => ("the fix of `{failure}` is not verified: {reason}"),
     fix: "Restore what is missing, or raise `--budget`. If the failure no longer applies, delete it from regressions.jsonl";
 
-    /// `--verify` tried no new runs, because the counterexample is outside its campaign's folder.
+    /// `chaos replay --verify` tried no new runs, because the counterexample is outside its campaign's folder.
     Warning "no-new-runs" NoNewRuns
     => ("no new runs were tried, so half a fix may have passed"),
     fix: "Verify it inside the folder of its campaign, or run a new campaign as well";
@@ -446,7 +446,7 @@ diagnostics! {
     => ("skipped {} in regressions.jsonl, found {}", count(*failures, "saved failure"), mode(*world)),
     fix: "Run the workload in that mode too";
 
-    /// A saved failure was not tested, because the workload has changed.
+    /// A failure in `regressions.jsonl` was not tested, because the workload has changed.
     Warning "regression-changed" RegressionChanged { seed: u64 }
     => ("the saved failure of seed {seed} was not tested, because the workload has changed"),
     fix: "Delete it from regressions.jsonl, and search for it again with `--keep-regressions`";
@@ -464,7 +464,7 @@ diagnostics! {
     /// A Compose project runs differently than its file says.
     Warning "compose-differs" ComposeDiffers { detail: String }
     => ("{detail}"),
-    fix: "Check whether the project depends on that (`chaos help compose`)";
+    fix: "Check whether the difference matters (`chaos help compose`)";
 
     /// `chaos test` found no kernel for exact runs, so it ran in real time.
     Warning "no-kernel" NoKernel
@@ -474,19 +474,19 @@ diagnostics! {
     /// A run wrote to its private copy of the working directory.
     Note "files-written" FilesWritten { path: String }
     => ("runs wrote to the working directory, for example `{path}`. Your files are unchanged, and a saved run has its own in `written/`"),
-    fix: "Keep a node's data in `$CHAOS_DATA`, which disk faults reach. `--keep` saves every run";
+    fix: "Keep a node's data in `$CHAOS_DATA`, which disk faults reach. `--keep` saves what each run wrote";
 
     /// Nodes have no network namespaces, so fewer network faults work.
     Warning "no-namespaces" NoNamespaces { detail: String }
     => ("{detail}"),
     fix: "Allow user namespaces, or use `--exact`";
 
-    /// A job of `--on` may have used different programs or files than your machine.
+    /// A Slurm or Kubernetes job may have used different programs or files than your machine.
     Warning "cluster-differs" ClusterDiffers { differences: Vec<String> }
     => ("on the cluster, {}", listed(differences)),
     fix: "Install the same files on both sides, or check that the test does not depend on them (`chaos help clusters`)";
 
-    /// `chaos merge` did not get all shards. It exits with 130 unless it finds a violation.
+    /// `chaos merge` did not get all shards of a campaign. It exits with 130 unless it finds a violation.
     Warning "shards-missing" ShardsMissing { detail: String }
     => ("{detail}"),
     fix: "Merge again with all shards";
@@ -514,12 +514,12 @@ diagnostics! {
     /// chaos could check more if the workload had the keys that this note lists.
     Note "not-checked" NotChecked { items: Vec<String> }
     => ("not checked: {}", items.join("; ")),
-    fix: "Add the keys for what your system promises. `checks` replaces the default properties, so list those too";
+    fix: "Add the keys that apply to your system. If you set `checks`, list the default properties too";
 
-    /// In some runs, `transfers` or `lock-liveness` had nothing to check.
+    /// Some runs had too many unknown outcomes to check `transfers` or `lock-liveness`.
     Note "partly-checked" PartlyChecked { property: Property, skipped: u64, runs: u64 }
     => ("`{property}` had nothing to check in {skipped} of {runs} runs"),
-    fix: "List responses that certainly changed nothing in `refused`, or use shorter runs";
+    fix: "If a response means that nothing changed, list it in `refused`. Or use shorter runs";
 
     /// chaos wiped all nodes to test the checks, but that run was inconclusive.
     Note "loss-untested" LossUntested { reason: String }
@@ -546,7 +546,7 @@ diagnostics! {
     => ("a failover took longer than {}, or did not happen before its fault ended", span(*limit)),
     fix: "Set `failover` to enforce a limit";
 
-    /// While the cluster did not serve, these nodes had exited, did not listen, or had logged an error.
+    /// While the cluster did not serve, some nodes had exited, did not listen, or had logged an error.
     Note "suspect-nodes" SuspectNodes { nodes: Vec<String> }
     => ("when a cluster did not serve, {}", nodes.join("; ")),
     fix: "Look for the cause in these nodes first";
@@ -566,7 +566,7 @@ diagnostics! {
     => ("tried {tried} of {total} situations{}{}", if examples.is_empty() { "" } else { "; no run reached the others, such as " }, examples.join("; ")),
     fix: "Other seeds and longer campaigns try other timings, and may find more";
 
-    /// The most writes and bytes, and the longest outage and idle time, that were tested.
+    /// This note lists the most writes and bytes, and the longest outage and idle time, of any run.
     Note "amounts-tried" AmountsTried { writes: u64, #[serde(default)] megabytes: u64, outage: Nanos, idle: Nanos }
     => ("runs had up to {}", amounts(*writes, *megabytes, *outage, *idle)),
     fix: "To test larger amounts, pass a large `-n` or `--budget`";
@@ -574,7 +574,7 @@ diagnostics! {
     /// The workload, the mode or the program rules out a part of the search.
     Note "search-limited" SearchLimited { limits: Vec<String> }
     => ("{}", limits.join("; ")),
-    fix: "The search varies only what a workload leaves out";
+    fix: "Remove keys such as `duration` and `rate`, so that the search can vary them";
 
     /// chaos waited in vain for a reaction that the workload does not require, such as a failover.
     Note "reaction-missed" ReactionMissed { runs: u64, first: String }
@@ -591,17 +591,17 @@ diagnostics! {
     => ("{} {}", if *has_helped { "chaos had to advance the date by a day, and to wait again for" } else { "chaos advances the date by a day, and waits again for" }, stage.awaited()),
     fix: "Look for a long lease, ban or backoff, or set `recovery` to enforce a limit";
 
-    /// Some runs stopped waiting early, because another run had waited in vain after the same failure.
+    /// Some runs stopped waiting for recovery early, because another run with the same failure never recovered.
     Note "wait-shortened" WaitShortened { limit: Nanos }
     => ("some runs stopped waiting early, because the same kind of failure lasted for all {} in another execution, in real or virtual time", span(*limit)),
-    fix: "With `--exact`, every run waits for the whole time";
+    fix: "Use `--exact`, which confirms each new failure with the full wait";
 
     /// chaos did not finish investigating a finding, so its id, counterexample or failure rate may change.
     Note "unfinished" Unfinished { step: Step, seed: u64, error: Option<String> }
     => ("{step} of run {seed} is unfinished{}", error.as_ref().map_or(String::new(), |error| format!(": {error}"))),
-    fix: "After an interruption or an error use `--resume`. If the time ran out, use `chaos shrink --time`";
+    fix: "After an interruption or an error use `--resume`. If shrinking timed out, use `chaos shrink --time`";
 
-    /// The verification of a fix ignores changes to the workload, except in `target` and `accept`.
+    /// `chaos replay --verify` ignores changes to the workload, except in `target` and `accept`.
     Note "stored-workload" StoredWorkload { detail: String }
     => ("{detail}"),
     fix: "Run a new campaign to test the whole present workload";
@@ -621,7 +621,7 @@ diagnostics! {
     => ("{} had no verdict because the machine stalled, and {} executed again", count(*runs, "run"), if *runs == 1 { "was" } else { "were" }),
     fix: "If this is frequent, stop other programs or lower `-j`";
 
-    /// An earlier release repeated a late run, and stored only the second execution.
+    /// An earlier release repeated a run that recovered late, and stored only the repetition.
     Note "repeated-alone" RepeatedAlone
     => ("some runs recovered late while they waited for a CPU, so they were repeated alone"),
     fix: "A new campaign keeps every execution";
@@ -629,7 +629,7 @@ diagnostics! {
     /// A test failed in every exact run, perhaps because such runs have their own kernel and no network.
     Note "always-fails" AlwaysFails { tests: Vec<String> }
     => ("{} failed in every run, so the cause may be the guest of exact runs", if tests.is_empty() { "the command".to_owned() } else { quoted(tests, '`') }),
-    fix: "To find out, run `chaos test --real-time -n 1 -- COMMAND`, and the command by itself";
+    fix: "Compare with `chaos test --real-time -n 1 -- COMMAND`, and with your command alone";
 
     /// An id in `accept` also covers other failures, such as those of subtests.
     Note "accepted-id-wide" AcceptedIdWide { id: String, narrower: Vec<String> }

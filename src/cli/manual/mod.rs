@@ -37,16 +37,16 @@ fn properties() -> String {
     };
     let rows: String = Property::all().iter().map(row).collect();
     format!(
-        "# Properties\n\nThe key `checks` of a workload names what is checked. A property that only your system \
-         has is a function: see\n[Checks](../guides/YOUR_PROTOCOL.md#checks). `chaos schema properties` prints this \
+        "# Properties\n\nA workload lists its properties in `checks`. Limits such as `settle` are also \
+         [keys of the workload](REFERENCE.md#keys).\nA Rust protocol can [add properties](../guides/YOUR_PROTOCOL.md#checks). `chaos schema properties` prints this \
          page.\n\n| property | demands | source |\n| --- | --- | --- |\n{rows}"
     )
 }
 
 /// `docs/reference/DIAGNOSTICS.md`
 fn diagnostics() -> String {
-    let mut page = "# Diagnostics\n\nEvery report lists the same diagnostics, each with a stable code. \
-        [Verdicts](VERDICTS.md#no-evidence-no-pass) explains\nhow to gate on them. `chaos schema diagnostics` prints this page.\n"
+    let mut page = "# Diagnostics\n\nA diagnostic reports something other than a violation. \
+        You can [gate on its code](VERDICTS.md#no-evidence-no-pass), which is stable. The advice names\n[keys of the workload](REFERENCE.md). `chaos schema diagnostics` prints this page.\n"
         .to_owned();
     for (severity, heading, effect) in [
         (

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 pub(crate) static PROPERTY: Definition = Definition {
     name: "convergence",
     about: "all live nodes store the same once faults are over",
-    demands: "Some time after the last fault and the last write, all live nodes must store the same data.",
+    demands: "Once `settle` has passed after the last fault, all live nodes must store the same data.",
     source: "Demers et al. 1987",
     timed: true,
     check,

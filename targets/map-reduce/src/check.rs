@@ -10,8 +10,8 @@ pub const PROPERTIES: &[&Definition] = &[&EXACTLY_ONCE];
 static EXACTLY_ONCE: Definition = Definition {
     name: "exactly-once",
     about: "the output of a job is that of a single machine, and stays",
-    demands: "Whatever dies, clients must see the output that a single machine would write, each file whole or \
-        not at all. The output of a job that is done must not disappear.",
+    demands: "Each output file of a MapReduce job must be absent, or equal that of a run on one \
+        machine. The output of a job that is done must not disappear.",
     source: "Dean and Ghemawat 2004, §3.3",
     timed: false,
     check: |run| check(run.timeline),

@@ -11,8 +11,8 @@ pub const PROPERTIES: &[&Definition] = &[&NO_HOLE];
 static NO_HOLE: Definition = Definition {
     name: "no-hole",
     about: "every instance before a chosen one gets a value",
-    demands: "Once all faults are over, every instance of the log before a chosen one must get a \
-        value in time: a hole blocks all later commands.",
+    demands: "Once all faults are over, every log slot before a chosen slot must get a value, because a \
+        hole blocks all later commands.",
     source: "Paxos Made Simple §3",
     timed: true,
     check: |run| check(run.execution, run.terms.settle + run.terms.recovery),

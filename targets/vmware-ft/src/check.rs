@@ -18,7 +18,7 @@ pub const PROPERTIES: &[&Definition] = &[&ONE_MACHINE];
 static ONE_MACHINE: Definition = Definition {
     name: "one-machine",
     about: "all that clients see comes from one machine",
-    demands: "On any host, the virtual machine must continue from everything that clients have seen.",
+    demands: "After a failover, the virtual machine must not contradict any earlier response.",
     source: "VMware FT §2.2",
     timed: false,
     check: |run| check(run.timeline),

@@ -18,8 +18,8 @@ pub(crate) static PROPERTY: Definition = Definition {
     name: "availability",
     about: "clients are served while a majority of nodes is connected",
     demands: "While a majority of nodes is healthy and connected, the cluster must serve within \
-        `failover` plus the time for one operation. An unmodified program must serve writes too.",
-    source: "thesis §6.2",
+        `failover` plus the time for one operation. For your own server, reads alone do not count.",
+    source: "Ongaro 2014 §6.2",
     timed: true,
     check: |run| check(run, &Connections::of(run)),
 };

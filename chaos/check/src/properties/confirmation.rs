@@ -16,8 +16,8 @@ use std::collections::BTreeMap;
 pub(crate) static PROPERTY: Definition = Definition {
     name: "confirmation",
     about: "each acknowledged submission is done eventually, and stays done",
-    demands: "After the faults, `confirm` must find each acknowledged `submit` done. A confirmed submission must \
-        stay done. No two submissions may get the same id.",
+    demands: "After the faults, the operation `confirm` must report each acknowledged `submit` as done. \
+        A confirmed submission must stay done. No two submissions may get the same id.",
     source: "",
     timed: true,
     check: |run| compat::check(run, check),

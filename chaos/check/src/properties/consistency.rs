@@ -16,8 +16,8 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(crate) static EVENTUAL: Definition = Definition {
     name: "eventual",
     about: "reads may lag, but each node has the last writes once it has settled",
-    demands: "A read may return any value that was written. From `settle` after the last fault on, each node must \
-        return the latest one.",
+    demands: "A read may return any value that was written. Once `settle` has passed after the last fault, each node \
+        must return the latest one.",
     source: "Vogels 2009",
     timed: true,
     check: eventual,

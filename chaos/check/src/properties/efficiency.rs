@@ -6,7 +6,8 @@ use chaos_property::{Definition, Run, Verdict};
 pub(crate) static PROPERTY: Definition = Definition {
     name: "efficiency",
     about: "nodes send no more messages for an operation than stated",
-    demands: "Nodes must not send each other more messages than `messages_per_operation` allows.",
+    demands: "Nodes may exchange at most `messages_per_operation` messages per operation, on \
+        average.",
     source: "",
     timed: false,
     check,

@@ -17,8 +17,8 @@ pub const EXITED: &str = "exit";
 pub(crate) static PROPERTY: Definition = Definition {
     name: "health",
     about: "every container is healthy again once faults are over",
-    demands: "After the last fault, and within `recovery` if that is set, every container except one-off jobs must pass its health check, \
-        and run, listen and poll as it did before the faults.",
+    demands: "After the last fault, and within `recovery` if that is set, every container except one-off jobs must pass its health check. \
+        It must also run its processes, listen on its ports and send traffic, as it did before the faults.",
     source: "",
     timed: true,
     check: |run| compat::check(run, check),

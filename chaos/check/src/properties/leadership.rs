@@ -19,7 +19,7 @@ pub(crate) static PROPERTY: Definition = Definition {
     about: "a leader stays while it reaches a majority, and steps down if it does not",
     demands: "A rejoining node must not depose a leader that reaches a majority, and \
         a leader that reaches no majority must step down.",
-    source: "thesis §6.2, §9.6",
+    source: "Ongaro 2014 §6.2, §9.6",
     timed: true,
     check: |run| check(run, None),
 };

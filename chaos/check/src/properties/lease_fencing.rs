@@ -13,8 +13,8 @@ use std::collections::BTreeMap;
 pub(crate) static PROPERTY: Definition = Definition {
     name: "lease-fencing",
     about: "no mutation under an expired or outdated lease",
-    demands: "A replica may only change under a lease that had not expired by its holder's clock, \
-        and that is not older than one the replica knows.",
+    demands: "A replica must not apply a mutation whose lease had expired by its holder's clock, \
+        or is older than a lease that the replica knows.",
     source: "The Google File System §3.1, §4.5",
     timed: false,
     check: |run| check(&run.execution.trace),

@@ -27,7 +27,7 @@ pub(crate) static EXCLUSION: Definition = Definition {
 pub(crate) static LIVENESS: Definition = Definition {
     name: "lock-liveness",
     about: "each lock can be acquired in the end",
-    demands: "Once the faults are over, a new owner must get each lock. Unless `lease` is set, each possible owner first sends a release.",
+    demands: "Once the faults are over, a new owner must get each lock. Without `lease`, chaos first releases it for each possible holder.",
     source: "",
     timed: true,
     check: |run| liveness(run, None, false),

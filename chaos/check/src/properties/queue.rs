@@ -26,7 +26,7 @@ pub(crate) static DELIVERY: Definition = Definition {
 pub(crate) static ONCE: Definition = Definition {
     name: "queue-once",
     about: "no message is delivered again after a consumer acknowledged it",
-    demands: "Only one consumer may finish a message, and a finished message must not be redelivered.",
+    demands: "Only one consumer may acknowledge a message, which must not be redelivered afterwards.",
     source: "",
     timed: false,
     check: |run| each(run, |queue| queue.duplicate(queue.has_acks)),

@@ -20,7 +20,7 @@ pub(crate) static PROPERTY: Definition = Definition {
     name: "recovery",
     about: "the cluster serves again once faults are over",
     demands: "Once all faults are over, the cluster must serve again, within `recovery` if that is set: every key can be \
-        read, and each operation succeeds at as many nodes as before the faults. With `drill`, the cluster \
+        read, and each operation succeeds at as many nodes as before the faults. In a drill, the cluster \
         must also serve after each kill.",
     source: "",
     timed: true,

@@ -5,8 +5,7 @@ use chaos_property::{Definition, Execution, Fact, ScriptEnd, ScriptFailure, Verd
 pub(crate) static PROPERTY: Definition = Definition {
     name: "script",
     about: "every step of the script did what it says",
-    demands: "The workload says step by step what happens and what must be seen: each step must \
-        hold.",
+    demands: "Each expectation in the workload's `steps` must hold.",
     source: "",
     timed: true,
     check: |run| check(run.execution),

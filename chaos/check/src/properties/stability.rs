@@ -9,7 +9,8 @@ use std::collections::BTreeSet;
 pub(crate) static PROPERTY: Definition = Definition {
     name: "stability",
     about: "leadership does not change more often than stated",
-    demands: "Leadership must not change more often than `leader_changes` allows.",
+    demands: "While faults are injected, the leader may change at most `leader_changes` times \
+        a minute on average (60 by default).",
     source: "",
     timed: true,
     check,

@@ -10,7 +10,7 @@ use chaos_property::{Definition, Evidence, Verdict};
 pub(crate) static PROPERTY: Definition = Definition {
     name: "suite",
     about: "the project's tests pass again once faults are over",
-    demands: "Each test of `tests` that passes twice before the faults must pass again once the cluster has recovered. \
+    demands: "Each test of your suite that passes twice before the faults must pass again once the cluster has recovered. \
         During the faults it may fail.",
     source: "",
     timed: true,

@@ -13,7 +13,7 @@ pub(crate) static PROPERTY: Definition = Definition {
     name: "termination",
     about: "every election ends in time once faults are over",
     demands: "Every election must end with a leader, within `settle` after the last fault if that key is set. \
-        An unmodified program must have exactly one leader.",
+        Your own servers must end with exactly one leader.",
     source: "Garcia-Molina 1982, assertion 2",
     timed: true,
     check: |run| compat::check(run, |run| check(None, run)),

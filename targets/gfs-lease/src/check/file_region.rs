@@ -16,8 +16,8 @@ use chaos_property::{Definition, Operation, Timeline, Verdict};
 pub(super) static PROPERTY: Definition = Definition {
     name: "file-region",
     about: "reads find the last write, and all readers find the same",
-    demands: "Each byte that a read finds must be from a write that no later acknowledged write \
-        has overwritten, and two reads must find the same where nothing is written between them.",
+    demands: "A read must not return a byte that an acknowledged write has overwritten. Two reads \
+        must agree on bytes that nobody wrote between them.",
     source: "The Google File System §2.7.1",
     timed: false,
     check: |run| check(run.timeline),

@@ -21,8 +21,8 @@ use chaos_property::{Definition, Operation, Timeline, Verdict};
 pub(super) static PROPERTY: Definition = Definition {
     name: "shadow-reads",
     about: "a shadow master shows a past state, not older than it says",
-    demands: "A shadow master may lag, but it must show a state that existed, not older than it \
-        says, and one operation log must explain all its responses.",
+    demands: "A shadow master must show a past state of the master's log, and lag no more than \
+        it reports.",
     source: "The Google File System §5.1.3",
     timed: false,
     check: |run| check(run.timeline),

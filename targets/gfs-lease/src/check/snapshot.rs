@@ -19,8 +19,8 @@ use std::collections::BTreeMap;
 pub(super) static PROPERTY: Definition = Definition {
     name: "snapshot",
     about: "a snapshot shows one instant between its call and its return",
-    demands: "A snapshot must have all records that were acknowledged before its call, none that \
-        were appended after its return, and with each record all that were acknowledged before it.",
+    demands: "A file's snapshot must have all records acknowledged before the snapshot began, and \
+        none appended after it ended. If it has a record, it must have all that were acknowledged earlier.",
     source: "The Google File System §3.4",
     timed: false,
     check: |run| check(run.timeline),

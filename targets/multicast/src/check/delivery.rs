@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 pub(super) static PROPERTY: Definition = Definition {
     name: "delivery",
     about: "every message reaches all live nodes once faults are over",
-    demands: "Some time after the last fault, all live nodes must have delivered every message that a \
+    demands: "Within `settle` after the last fault, all live nodes must have delivered every message that a \
         live node sent.",
     source: "Birman, Schiper and Stephenson 1991, §2",
     timed: true,
