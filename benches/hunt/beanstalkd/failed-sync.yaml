@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../../../docs/workload.schema.json
 #
-#     benches/hunt/with beanstalkd-sid chaos run benches/hunt/beanstalkd/failed-sync.yaml -n 5
+#     benches/hunt/with beanstalkd-sid chaos run benches/hunt/beanstalkd/failed-sync.yaml --until-fail
 #
 about: beanstalkd accepts jobs whose sync failed
 target:

@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../../../docs/workload.schema.json
 #
-#     benches/hunt/with duckdb-1.1.3 chaos run benches/hunt/embedded/duckdb-torn.yaml -n 10
+#     benches/hunt/with duckdb-1.1.3 chaos run benches/hunt/embedded/duckdb-torn.yaml --until-fail
 #
 # DuckDB 1.2.0 truncates the log, but at a wrong offset, and also fails. 1.4.0 has the right one.
 about: DuckDB appends behind a torn record of its log, and then cannot replay it

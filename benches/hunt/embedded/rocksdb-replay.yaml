@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../../../docs/workload.schema.json
 #
-#     benches/hunt/with rocksdb-6.10.2 chaos run benches/hunt/embedded/rocksdb-replay.yaml -n 10
+#     benches/hunt/with rocksdb-6.10.2 chaos run benches/hunt/embedded/rocksdb-replay.yaml --until-fail
 #
 # RocksDB 6.13.3 has the fix.
 about: RocksDB takes a read error for the end of its log, and drops the rest

@@ -1,5 +1,7 @@
 # yaml-language-server: $schema=../../../docs/workload.schema.json
 #
+# This is a benchmark that chaos misses so far, not a demonstration: see docs/findings/known.md.
+#
 #     chaos run benches/hunt/etcd/pause.yaml -n 100
 #
 about: a member of etcd that stood still answers a linearizable read with an old value

@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../../../docs/workload.schema.json
 #
-#     benches/hunt/with etcd-3.4.16 chaos run benches/hunt/etcd/single.yaml -n 5
+#     benches/hunt/with etcd-3.4.16 chaos run benches/hunt/etcd/single.yaml --until-fail
 #
 about: a single member of etcd answers before its log is synced
 target: etcd

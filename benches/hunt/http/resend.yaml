@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../../../docs/workload.schema.json
 #
-#     benches/hunt/with urllib3-future-2.14.901 chaos run benches/hunt/http/resend.yaml --exact -n 3
+#     benches/hunt/with urllib3-future-2.14.901 chaos run benches/hunt/http/resend.yaml --exact --until-fail
 #
 # urllib3.future 2.14.902 has the fix.
 about: urllib3.future resends a POST whose response was lost, so it counts twice

@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../../../docs/workload.schema.json
 #
-#     benches/hunt/with postgresql-10.6 chaos run benches/hunt/postgres/fsync.yaml -n 10
+#     benches/hunt/with postgresql-10.6 chaos run benches/hunt/postgres/fsync.yaml --exact --until-fail
 #
 # PostgreSQL 11.3 passes.
 about: a checkpoint repeats a failed fsync, which succeeds without the data

@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../../../docs/workload.schema.json
 #
-#     benches/hunt/with postgresql-18.6 chaos run benches/hunt/postgres/hang.yaml --exact -n 3
+#     benches/hunt/with postgresql-18.6 chaos run benches/hunt/postgres/hang.yaml --exact --until-fail
 #
 about: a server whose recovery from a crash fails neither restarts nor ends
 target: postgres

@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../../../docs/workload.schema.json
 #
-#     benches/hunt/with valkey-server-9.1.0 chaos run benches/hunt/redis/everysec.yaml -n 3
+#     benches/hunt/with valkey-server-9.1.0 chaos run benches/hunt/redis/everysec.yaml --until-fail
 #
 about: with `appendfsync everysec`, a power cut loses acknowledged writes
 target:

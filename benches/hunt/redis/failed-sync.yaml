@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../../../docs/workload.schema.json
 #
-#     benches/hunt/with redis-server-8.8.0 chaos run benches/hunt/redis/failed-sync.yaml -n 10
+#     benches/hunt/with redis-server-8.8.0 chaos run benches/hunt/redis/failed-sync.yaml --until-fail
 #
 about: WAITAOF confirms a write whose sync failed
 target:

@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../../../docs/workload.schema.json
 #
-#     benches/hunt/with redis-server-7.0.0 chaos run benches/hunt/redis/folder.yaml -n 5
+#     benches/hunt/with redis-server-7.0.0 chaos run benches/hunt/redis/folder.yaml --until-fail
 #
 # Redis 7.0.4 passes.
 about: a rewrite creates a new log without an fsync of its directory, so a power cut may lose the file

@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../../../docs/workload.schema.json
 #
-#     benches/hunt/with redis-server-8.8.0,redis-py-5.2.1 chaos run benches/hunt/redis/half-open.yaml -n 3
+#     benches/hunt/with redis-server-8.8.0,redis-py-5.2.1 chaos run benches/hunt/redis/half-open.yaml --until-fail
 #
 # With `kill` instead of `power-cut` it passes.
 about: a subscriber of redis-py waits forever on a half-open connection

@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../../../docs/workload.schema.json
 #
-#     benches/hunt/with redis-server-8.8.0,redis-py-8.2.1 chaos run benches/hunt/redis/retry.yaml --exact -n 5
+#     benches/hunt/with redis-server-8.8.0,redis-py-8.2.1 chaos run benches/hunt/redis/retry.yaml --exact --until-fail
 #
 about: redis-py repeats a command whose answer is late, so one INCR counts twice
 target:

@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../../../docs/workload.schema.json
 #
-#     benches/hunt/with redis-server-8.8.0 chaos run benches/hunt/redis/stuck.yaml --exact -n 3
+#     benches/hunt/with redis-server-8.8.0 chaos run benches/hunt/redis/stuck.yaml --exact --until-fail
 #
 about: after one failed sync, the server refuses writes for ever
 target:
