@@ -149,14 +149,14 @@ diagnostics! {
     /// No run of this workload finished.
     Unknown "no-run" NoRun
     => ("no run has finished"),
-    fix: "Give the campaign more time, or run this workload by itself";
+    fix: "Raise `--budget`, or run this workload by itself";
 
     /// A Slurm or Kubernetes job left runs undone, or `--budget` expired before a failure in `regressions.jsonl` was rerun.
     Unknown "runs-missing" RunsMissing { seed: u64 }
     => ("runs are missing, the first with seed {seed}"),
     fix: "Continue the campaign with `chaos run --resume`";
 
-    /// A workload with random faults had several runs, and no fault took effect in any.
+    /// A workload with random faults had two or more runs, and no fault took effect in any.
     Unknown "faults-untested" FaultsUntested
     => ("no fault took effect in any run, so the campaign has tested no fault"),
     fix: "Do more runs. If you have set a fault's timing, lower `every` or raise its `lasts`";
@@ -174,7 +174,7 @@ diagnostics! {
     /// In every run, a finding listed in `accept` prevented a property's check.
     Unknown "masked" Masked { property: Property }
     => ("`{property}` was checked in no run, because an accepted finding came first in each"),
-    fix: "Add runs or other faults, so that some runs avoid the accepted finding, or leave the property out of `checks`";
+    fix: "Raise `-n` or change `faults` to avoid the accepted finding, or leave the property out of `checks`";
 
     /// In every run, the test runner stopped at a failure listed in `accept`.
     Unknown "tests-masked" TestsMasked
@@ -249,12 +249,13 @@ diagnostics! {
     /// Too many operations had an unknown outcome to check `transfers` or `lock-liveness`.
     Warning "outcomes-unknown" OutcomesUnknown { property: Property }
     => ("`{property}` checked nothing, because each run had too many operations with an unknown outcome"),
-    fix: "`-v` prints their errors. If a response means that nothing changed, list it in `refused`. Or add runs with fewer faults";
+    fix: "`-v` prints their errors. If a response means that nothing changed, list it in `refused`. \
+          Otherwise raise each fault's `every`";
 
     /// A replica never responded to a client, led or followed.
     Warning "never-responded" NeverResponded { nodes: Vec<String> }
     => ("{} responded to no client, and may not have taken part", listed(nodes)),
-    fix: "Check the replica's logs, which `--keep` saves. A standby needs runs in which it takes over";
+    fix: "Check the replica's logs, which `--keep` saves. A standby gets this warning unless it takes over in some run";
 
     /// chaos wiped all nodes to test the checks, and no check noticed.
     Warning "loss-unnoticed" LossUnnoticed
@@ -354,7 +355,7 @@ diagnostics! {
     /// Every write was so close to a crash that `may_lose` excused its loss.
     Warning "durability-untested" DurabilityUntested { window: Nanos }
     => ("each write was followed by a crash within {window}, so `may_lose` excused all of them"),
-    fix: "Lower `may_lose`, or wait longer before a crash";
+    fix: "Lower `may_lose`, or raise the faults' `every`";
 
     /// Messages were lost while no fault was active, which `at_most_once` allows.
     Warning "lost-without-faults" LostWithoutFaults { messages: u64 }
@@ -419,7 +420,7 @@ diagnostics! {
     /// One accepted id covers crashes at different lines of a function.
     Warning "accepted-crash-varies" AcceptedCrashVaries { id: String, sites: Vec<String> }
     => ("the accepted `{id}` has covered crashes at {}", listed(sites)),
-    fix: "Check each crash. A function or an error class is part of the id, so give each crash its own";
+    fix: "A function or an error class is part of the id, so use a different one for each crash";
 
     /// An accepted crash has too little detail to identify it, such as only an exit status.
     Warning "accepted-crash-unspecific" AcceptedCrashUnspecific { id: String }
@@ -429,7 +430,8 @@ diagnostics! {
     /// A failure in `regressions.jsonl` did not recur, but its test or operations never succeeded, or `--budget` expired.
     Warning "fix-unverified" FixUnverified { failure: String, reason: String }
     => ("the fix of `{failure}` is not verified: {reason}"),
-    fix: "Restore what is missing, or raise `--budget`. If the failure no longer applies, delete it from regressions.jsonl";
+    fix: "Restore what is missing (that test or operation), or raise `--budget`. \
+          If the failure no longer applies, delete it from regressions.jsonl";
 
     /// `chaos replay --verify` tried no new runs, because the counterexample is outside its campaign's folder.
     Warning "no-new-runs" NoNewRuns
@@ -479,7 +481,7 @@ diagnostics! {
     /// Nodes have no network namespaces, so fewer network faults work.
     Warning "no-namespaces" NoNamespaces { detail: String }
     => ("{detail}"),
-    fix: "Allow user namespaces, or use `--exact`";
+    fix: "Allow user namespaces (`chaos help limits`), or use `--exact`";
 
     /// A Slurm or Kubernetes job may have used different programs or files than your machine.
     Warning "cluster-differs" ClusterDiffers { differences: Vec<String> }
@@ -519,7 +521,7 @@ diagnostics! {
     /// Some runs had too many unknown outcomes to check `transfers` or `lock-liveness`.
     Note "partly-checked" PartlyChecked { property: Property, skipped: u64, runs: u64 }
     => ("`{property}` had nothing to check in {skipped} of {runs} runs"),
-    fix: "If a response means that nothing changed, list it in `refused`. Or use shorter runs";
+    fix: "If a response means that nothing changed, list it in `refused`. Otherwise lower `duration`";
 
     /// chaos wiped all nodes to test the checks, but that run was inconclusive.
     Note "loss-untested" LossUntested { reason: String }
@@ -534,7 +536,7 @@ diagnostics! {
     /// An `acquire` returned false although nobody held the lock.
     Note "needless-refusal" NeedlessRefusal
     => ("a lock was refused while it was free"),
-    fix: "That is safe. If your locks never expire, `linearizable` in `checks` forbids it";
+    fix: "If your locks never expire, `linearizable` in `checks` forbids such a refusal";
 
     /// The final reads showed all writes only when repeated.
     Note "late-convergence" LateConvergence { time: Nanos }
@@ -569,12 +571,12 @@ diagnostics! {
     /// This note lists the most writes and bytes, and the longest outage and idle time, of any run.
     Note "amounts-tried" AmountsTried { writes: u64, #[serde(default)] megabytes: u64, outage: Nanos, idle: Nanos }
     => ("runs had up to {}", amounts(*writes, *megabytes, *outage, *idle)),
-    fix: "To test larger amounts, pass a large `-n` or `--budget`";
+    fix: "For larger amounts, raise `-n` or `--budget`";
 
     /// The workload, the mode or the program rules out a part of the search.
     Note "search-limited" SearchLimited { limits: Vec<String> }
     => ("{}", limits.join("; ")),
-    fix: "Remove keys such as `duration` and `rate`, so that the search can vary them";
+    fix: "Remove the keys that this note names, or use `--exact` if it says so";
 
     /// chaos waited in vain for a reaction that the workload does not require, such as a failover.
     Note "reaction-missed" ReactionMissed { runs: u64, first: String }
@@ -624,7 +626,7 @@ diagnostics! {
     /// An earlier release repeated a run that recovered late, and stored only the repetition.
     Note "repeated-alone" RepeatedAlone
     => ("some runs recovered late while they waited for a CPU, so they were repeated alone"),
-    fix: "A new campaign keeps every execution";
+    fix: "Run a new campaign";
 
     /// A test failed in every exact run, perhaps because such runs have their own kernel and no network.
     Note "always-fails" AlwaysFails { tests: Vec<String> }

@@ -36,18 +36,19 @@ pub(super) struct File {
     /// The number of concurrent clients: 1 to 100, 5 by default.
     #[schemars(with = "Option<OneOf<u16>>")]
     pub(super) clients: Option<Spanned<OneOf<String>>>,
-    /// How long clients work and faults are injected: by default 2500ms (8s with containers), or longer in runs with
-    /// long outages. Setting it turns off most of the search (`chaos help search`).
+    /// How long clients work and faults are injected: by default 2500ms (8s with containers), plus the time of any long
+    /// outage. Setting it turns off most of the search (`chaos help search`).
     pub(super) duration: Option<Spanned<Time>>,
     /// The total rate at which clients start operations: 150/s by default, and 30/s with containers or a `command`
     /// client.
     #[schemars(with = "Option<OneOf<Rate>>")]
     pub(super) rate: Option<Spanned<OneOf<String>>>,
-    /// The number of keys that clients share: 1 to 10000, 3 by default, and 40 for `api: consensus`. If it is unset,
-    /// some runs use more keys.
+    /// The number of keys that clients share: 1 to 10000, 3 by default, 30 with the property `eventual`, and 40 for
+    /// `api: consensus`. If it is unset, some runs use more keys.
     #[schemars(with = "Option<OneOf<u16>>")]
     pub(super) keys: Option<Spanned<OneOf<String>>>,
-    /// How many keys are in use at a time: all by default. With fewer, clients move on to new keys during the run.
+    /// How many keys are in use at a time before clients move on: by default all, but 3 with `eventual` and 2 for `api:
+    /// consensus` unless you set `keys`.
     #[schemars(with = "Option<u16>")]
     pub(super) hot_keys: Option<Spanned<String>>,
     /// The operations with their relative weights, such as `{ get: 2, put: 1 }`. The default depends on the target.
@@ -55,8 +56,8 @@ pub(super) struct File {
     /// Pads the values of `put`, `cas` and `enqueue` to various sizes up to this one: 0B to 1MB. By default only some
     /// exact runs pad values.
     pub(super) max_value_size: Option<Spanned<ValueSize>>,
-    /// The timeouts of one request and of a whole operation: by default `{ attempt: 300ms, operation: 1s }`, or longer
-    /// if your server's first responses are slow.
+    /// The timeouts of one request and of a whole operation: by default `{ attempt: 300ms, operation: 1s }`. If your
+    /// server is slow at boot, these defaults grow to 5 and 15 times its response time.
     #[serde(default)]
     pub(super) timeouts: TimeoutsFile,
     /// How many times a client resends a write whose outcome is unknown, with the same `${request_id}`: 0 to 100, 0 by
@@ -73,13 +74,14 @@ pub(super) struct File {
     /// The permanent behaviour of links, with the keys of the step `links`: fast and lossless by default.
     #[serde(default)]
     pub(super) network: LinksFile,
-    /// The faults to inject repeatedly: by default `kill`, `pause`, `links` and `partition`, or more (see
-    /// `default_faults`). `faults: []` turns all faults off.
+    /// The faults to inject repeatedly: by default those of `default_faults`, whose `basic` set is `kill`, `pause`,
+    /// `links` and `partition`. `faults: []` turns all faults off.
     pub(super) faults: Option<Vec<Spanned<FaultFile>>>,
     /// A predefined set of faults (`chaos help faults`): `basic` by default, and `extended` with containers.
     pub(super) default_faults: Option<DefaultFaults>,
     /// A script that replaces the random faults, and the random operations unless you set `clients`. `duration` becomes
-    /// its time limit: by default the sum of its waits plus a minute, but at least 120s.
+    /// its time limit: by default a minute plus the times of `wait`, `wait-between`, `no-leader`, `same-term` and
+    /// `no-commit`, but at least 120s.
     pub(super) steps: Option<Spanned<Steps>>,
     /// Whether each seed samples which faults are on, how often they occur and how long they last (swarm testing): true
     /// by default. Seeds then also vary some `options` that the workload leaves unset.
@@ -89,16 +91,19 @@ pub(super) struct File {
     /// The operation for the final reads. The default depends on the target.
     pub(super) read: Option<Spanned<String>>,
     /// How soon after the last fault the cluster must serve again. By default Rust protocols get 3s, and other programs
-    /// at least 6 minutes. If it is unset, `failover` and `drill` assume 3s (30s with containers).
+    /// 6 minutes (`chaos help verdicts` has the exceptions). If it is unset, `failover`, `settle` and `drill` assume 3s
+    /// (30s with containers, 15s in an election without clients).
     pub(super) recovery: Option<Time>,
     /// Whether each run ends by killing nodes one by one until a bare majority is left. The cluster must serve within
-    /// `recovery` after each kill. True by default for the built-in Raft, Multi-Paxos, Paxos and ZAB.
+    /// `recovery` after each kill. True by default for the built-in Raft, Multi-Paxos, Paxos and ZAB. Only an explicit
+    /// `false` also turns off the drills in `chaos help verdicts` and `chaos help search`.
     pub(super) drill: Option<Spanned<bool>>,
     /// Whether one run in four ends with a tour: one bare majority after another must serve while the other nodes are
     /// cut off. False by default.
     pub(super) tour: Option<Spanned<bool>>,
-    /// The time between the last fault and the final reads: by default 0s, or longer if replicas must converge. If you
-    /// set it, later convergence is a violation.
+    /// The time between the last fault and the final reads. If you set it, later convergence is a violation. With the
+    /// property `eventual`, the default is a sixth of `recovery`, but at least 2s. The APIs `broadcast`, `echo`,
+    /// `g-set`, `kafka` and the counters get 2s, built-in protocols up to 8s, and others 0s.
     pub(super) settle: Option<Time>,
     /// How soon a healthy, connected majority must have a leader during a fault: a third of `recovery` by default. The
     /// properties `availability` and `leadership` check it.

@@ -52,8 +52,8 @@ pub(super) struct TargetSettings {
     profiles: Option<Spanned<Vec<String>>>,
     /// Compose services to leave out. The other services do not wait for them.
     without: Option<Spanned<Vec<String>>>,
-    /// The memory that all nodes and their files share in an exact run: 2GiB by default, or more for containers with
-    /// memory limits.
+    /// The memory that all nodes and their files share in an exact run: 2GiB by default, or up to 16GiB to fit
+    /// containers' limits.
     memory: Option<Bytes>,
     /// The size of a node's disk in an exact run with disk faults: by default 1GiB, or the value of `memory` for
     /// containers.
@@ -75,7 +75,7 @@ pub(super) struct TargetSettings {
     /// How clients talk to your server: the command of a client program, `redis`, `maelstrom`, or a map of rules
     /// (`chaos help clients`).
     client: Option<Spanned<ClientRules>>,
-    /// Commands and requests that run once after all nodes have started, such as migrations or a login.
+    /// Commands and requests that run in each new cluster once its services are healthy, such as migrations.
     setup: Option<Spanned<Vec<SetupStep>>>,
     /// Instead of `client`: your own test suite, such as `pytest tests/e2e`. A test that passes twice before the faults
     /// must pass after them.
@@ -131,8 +131,7 @@ pub(super) struct TargetSettings {
     test: Option<Spanned<TestPlan>>,
     /// A deliberate bug to turn on in the target (see `chaos list`).
     mutant: Option<Spanned<String>>,
-    /// Rarely needed: the command of another executable, such as an older build of chaos, that runs each node of a Rust
-    /// protocol.
+    /// The command of another executable, such as an older build of chaos, that runs each node of a Rust protocol.
     program: Option<Spanned<Vec<String>>>,
     /// The settings of a built-in target: see its README.
     #[serde(default)]

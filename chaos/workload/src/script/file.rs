@@ -21,7 +21,8 @@ pub enum StepFile {
     Watch(WatchFile),
     /// `end: old` ends the fault that was injected with `as: old`.
     End(#[schemars(with = "String")] Spanned<String>),
-    /// Sends one operation, and waits for it and for any operation that it entails, such as `release` after `acquire`.
+    /// Sends one operation, and waits for it. Within this step, chaos also sends the `release` after an `acquire`, and
+    /// the `ack` after a `dequeue`.
     Send(Box<SendFile>),
     /// Waits until the condition in `for` holds.
     Await(AwaitFile),
