@@ -156,7 +156,7 @@ pub struct AwaitFile {
     pub(super) not: Vec<Spanned<NodeRef>>,
     /// The timeout.
     pub(super) within: Time,
-    /// Whether the script continues after a timeout. By default the script fails.
+    /// Whether the script continues after a timeout. By default a timeout violates the property `script`.
     #[serde(default)]
     pub(super) optional: bool,
 }

@@ -21,8 +21,8 @@ use chaos_property::{Definition, Operation, Timeline, Verdict};
 pub(super) static PROPERTY: Definition = Definition {
     name: "shadow-reads",
     about: "a shadow master shows a past state, not older than it says",
-    demands: "A shadow master must show a past state of the master's log, and lag no more than \
-        it reports.",
+    demands: "A shadow master must show a past state of the master's log, no older than \
+        the age that it reports with the read.",
     source: "The Google File System §5.1.3",
     timed: false,
     check: |run| check(run.timeline),
