@@ -4,6 +4,7 @@ use super::Shrinker;
 use crate::experiment::vary::{Fork, reschedule};
 use crate::facts::machine_log::MachineLog;
 use crate::plan::{Dimension, Machine, Plan};
+use crate::shrink::failed::Failed;
 use crate::shrink::reseeded;
 use crate::story::machine::MANY_EVENTS;
 use std::time::Duration;
@@ -65,12 +66,13 @@ fn search(shrinker: &mut Shrinker<'_>, events: Events) {
 }
 
 /// Removing an event shifts all later ones. So a race that needs one context switch can seem to need hundreds, if they have
-/// led to it by chance. If many events are left, this shrinks the next schedule that fails instead.
+/// led to it by chance. If many events are left, this shrinks the next schedule that fails, if its
+/// message is the same.
 fn search_another_schedule(shrinker: &mut Shrinker<'_>, events: Events) {
     if events(shrinker).len() <= MANY_EVENTS {
         return;
     }
-    let plan = shrinker.plan.clone();
+    let (plan, failed) = (shrinker.plan.clone(), shrinker.failed.clone());
     let candidate = |index| {
         let other = reschedule(plan.clone(), Fork::Boot, reseeded(plan.seed, 2, index));
         let machine = Machine { narrowed: true, ..Machine::of(&other) };
@@ -78,8 +80,18 @@ fn search_another_schedule(shrinker: &mut Shrinker<'_>, events: Events) {
     };
     let mut found = None;
     shrinker.with_half(|shrinker| found = shrinker.consider(SCHEDULES, 1, &candidate));
-    if found.is_some() {
+    if found.is_none() {
+        return;
+    }
+    // One test can fail in two ways, which only their messages distinguish. Counts and times in a message vary.
+    let words = |failed: &Failed| {
+        failed.evidence.summary.replace(|letter: char| letter.is_ascii_digit(), "")
+    };
+    if words(&shrinker.failed) == words(&failed) {
         search(shrinker, events);
+    } else {
+        shrinker.failed = failed;
+        shrinker.annotate(plan);
     }
 }
 
@@ -207,6 +219,17 @@ mod tests {
         };
         assert_eq!(shrunk(&fails).events.unwrap().len(), 100);
         assert_eq!(shrunk_by(&[search, search_another_schedule], &fails).events, Some(vec![7]));
+        // The failures of the stub have an empty message.
+        let same_message =
+            |shrinker: &mut Shrinker<'_>, _| shrinker.failed.evidence.summary = "20".into();
+        let other_message =
+            |shrinker: &mut Shrinker<'_>, _| shrinker.failed.evidence.summary = "slow".into();
+        let left = shrunk_by(&[search, same_message, search_another_schedule], &fails);
+        assert_eq!(left.events, Some(vec![7]));
+        assert_eq!(
+            shrunk_by(&[search, other_message, search_another_schedule], &fails),
+            shrunk(&fails)
+        );
     }
 
     #[test]
