@@ -134,9 +134,10 @@ fn the_present_target_counts_and_its_new_io_points_get_the_faults() {
     edit(&home, "w.yaml", "memory", "removes");
     let half = verify(&home, &found, &[]).code(1);
     assert!(half.words().contains("`run` of the target changed"), "{half}");
-    edit(&home, "w.yaml", "removes", "renames");
+    edit(&home, "w.yaml", "removes", "renames yes");
     edit(&home, "w.yaml", "[kill: {}]", "[]");
     let fixed = verify(&home, &found, &[]).code(0);
+    assert!(!fixed.words().contains("bin/yes"), "{fixed}");
     for text in ["passed with faults at new I/O points", "[stored-workload]"] {
         assert!(fixed.words().contains(text), "{fixed}");
     }

@@ -74,6 +74,11 @@ impl Changes {
         if built_test(present).is_none() && keys.remove(TEST) {
             keys.insert("test.run".to_owned());
         }
+        // A new word of a command is reported with its key. It need not mean a program in `PATH`, as in `--fsync yes`.
+        let named_before = root.named_by(origin::commands(saved));
+        for path in named.difference(&named_before).filter(|path| path.is_absolute()) {
+            files.remove(path);
+        }
         Changes { keys, files, sources, used: &opened | &named, rebuilt }
     }
 
