@@ -576,7 +576,7 @@ diagnostics! {
     /// The workload, the mode or the program rules out a part of the search.
     Note "search-limited" SearchLimited { limits: Vec<String> }
     => ("{}", limits.join("; ")),
-    fix: "Remove the keys that this note names, or use `--exact` if it says so";
+    fix: "To search more, change the keys, the faults or the mode that this note names";
 
     /// chaos waited in vain for a reaction that the workload does not require, such as a failover.
     Note "reaction-missed" ReactionMissed { runs: u64, first: String }
