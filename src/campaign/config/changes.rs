@@ -134,6 +134,7 @@ impl Changes {
 
     /// The programs of the project that are older than an edit of their language, each with the newest source.
     /// `was_built` says that a build command has just run.
+    #[cfg_attr(not(backend), expect(dead_code, reason = "only real processes run such programs"))]
     pub fn stale_programs(&self, was_built: bool) -> Vec<(&Path, &Path)> {
         // A run that reads a source compiles or interprets it.
         let is_compiled = |path: &&PathBuf| !self.used.contains(*path);
