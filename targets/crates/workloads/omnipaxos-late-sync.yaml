@@ -3,7 +3,7 @@
 # An answer of the leader that arrives late removes decided entries of omnipaxos 0.2.4. See
 # docs/findings/omnipaxos-late-sync.md.
 #
-#     cargo run --release -p chaos-crates -- run targets/crates/workloads/omnipaxos-late-sync.yaml -n 1000 --sim
+#     cargo run --release -p chaos-crates -- run targets/crates/workloads/omnipaxos-late-sync.yaml --until-fail --sim
 #
 about: omnipaxos loses decided entries if an answer of the leader is late
 target: omnipaxos
