@@ -2,6 +2,7 @@
 
 #![no_main]
 
+#[allow(unused_imports, reason = "the target only parses commands")]
 #[path = "../../../src/cli/init/examples/curl/mod.rs"]
 mod curl;
 
