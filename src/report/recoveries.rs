@@ -5,7 +5,7 @@ use crate::record::CampaignEnd;
 use chaos::check::Recovery;
 use chaos::text;
 use chaos_node::Nanos;
-use maud::{Markup, html};
+use maud::{Html, html};
 use schemars::JsonSchema;
 use serde::Serialize;
 use std::cmp::Reverse;
@@ -74,7 +74,7 @@ pub(super) fn all(end: &CampaignEnd) -> Vec<RecoveryReport> {
 }
 
 /// None if no recovery was measured.
-pub(super) fn table(end: &CampaignEnd) -> Option<Markup> {
+pub(super) fn table(end: &CampaignEnd) -> Option<Html> {
     let all = all(end);
     let table = html! {
         table.narrow {

@@ -14,7 +14,7 @@ use crate::report::{recoveries, words};
 use chaos::diagnostic::Severity;
 use chaos::text;
 use chaos_node::Nanos;
-use maud::{Markup, PreEscaped, html};
+use maud::{Html, html};
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -77,7 +77,7 @@ fn title(end: &CampaignEnd) -> String {
     format!("{} · {runs}", text::one_line(&end.start.workload))
 }
 
-fn header(end: &CampaignEnd, stage: Stage) -> Markup {
+fn header(end: &CampaignEnd, stage: Stage) -> Html {
     let tally = &end.runs.tally;
     let start = &end.start;
     let expected = expected_runs(end);
@@ -146,7 +146,7 @@ fn cluster(start: &CampaignStart) -> Vec<String> {
 }
 
 /// While the campaign runs, missing evidence may still come.
-fn diagnostics(end: &CampaignEnd, stage: Stage) -> Markup {
+fn diagnostics(end: &CampaignEnd, stage: Stage) -> Html {
     let mut all = end.diagnostics();
     all.retain(|it| stage == Stage::Ended || it.diagnostic.code().severity < Severity::Unknown);
     html! {
@@ -216,7 +216,7 @@ pub(super) fn name(run: &RunRecord, end: &CampaignEnd) -> String {
 
 /// The workloads with their results, the worst first. A single one has only something to say if it does not
 /// violate what it should.
-fn workloads(end: &CampaignEnd) -> Markup {
+fn workloads(end: &CampaignEnd) -> Html {
     let all = end.start.workloads.iter();
     let mut all: Vec<_> =
         all.filter_map(|own| Some((end.status_of(own), own, end.runs.part(&own.name)?))).collect();
@@ -259,7 +259,7 @@ fn workloads(end: &CampaignEnd) -> Markup {
     }
 }
 
-fn result(status: Status, expectation: Option<Expectation>, tally: &Tally) -> Markup {
+fn result(status: Status, expectation: Option<Expectation>, tally: &Tally) -> Html {
     let (name, about) = match expectation {
         _ if tally.runs() == 0 => return html! { "not run" },
         None => (words::verdict(status), String::new()),
@@ -276,7 +276,7 @@ fn result(status: Status, expectation: Option<Expectation>, tally: &Tally) -> Ma
 }
 
 /// Links to the run's page if the run was kept.
-pub(super) fn linked(run: &RunRecord, text: &str) -> Markup {
+pub(super) fn linked(run: &RunRecord, text: &str) -> Html {
     match &run.folder {
         Some(folder) => html! { a href=(href(&folder.join(PAGE))) { (text) } },
         None => html! { (text) },
@@ -284,7 +284,7 @@ pub(super) fn linked(run: &RunRecord, text: &str) -> Markup {
 }
 
 /// The known failures of the workloads, with their results now.
-fn regressions(end: &CampaignEnd) -> Markup {
+fn regressions(end: &CampaignEnd) -> Html {
     let all = end.recurrences();
     html! {
         @if !all.is_empty() {
@@ -308,7 +308,7 @@ fn regressions(end: &CampaignEnd) -> Markup {
     }
 }
 
-fn unknown(end: &CampaignEnd) -> Markup {
+fn unknown(end: &CampaignEnd) -> Html {
     let reasons = end.runs.undecided();
     html! {
         @if !reasons.is_empty() {
@@ -331,7 +331,7 @@ fn unknown(end: &CampaignEnd) -> Markup {
     }
 }
 
-fn distribution(runs: &Runs) -> Markup {
+fn distribution(runs: &Runs) -> Html {
     let times = &runs.times;
     let (Some((first, _)), Some((last, _))) = (times.iter().next(), times.iter().last()) else {
         return html! {};
@@ -378,7 +378,7 @@ fn distribution(runs: &Runs) -> Markup {
     }
 }
 
-fn slowest(end: &CampaignEnd) -> Markup {
+fn slowest(end: &CampaignEnd) -> Html {
     const SHOWN: usize = 8;
     html! {
         @if end.runs.tally.runs() > 0 {
@@ -407,7 +407,7 @@ const COLUMNS: [(&str, bool); 8] = [
 ];
 
 /// A table of bounded length, which a script sorts and filters.
-fn runs(end: &CampaignEnd) -> Markup {
+fn runs(end: &CampaignEnd) -> Html {
     let (tally, chosen) = (&end.runs.tally, end.runs.shown());
     html! {
         section #runs {
@@ -439,14 +439,14 @@ fn runs(end: &CampaignEnd) -> Markup {
                         tbody { @for run in chosen { (run_row(run, end)) } }
                     }
                 }
-                script { (PreEscaped(include_str!("script/table.js"))) }
+                script { (Html::from_already_escaped_const(include_str!("script/table.js"))) }
             }
         }
     }
 }
 
 /// `data-by` holds the value to sort by, where it is not the text.
-fn run_row(run: &RunRecord, end: &CampaignEnd) -> Markup {
+fn run_row(run: &RunRecord, end: &CampaignEnd) -> Html {
     let (class, status) = match run.status {
         Status::Invalid if end.is_expected(&run.workload) => ("valid", AS_EXPECTED),
         Status::Invalid if run.is_accepted() => ("valid", ACCEPTED),
@@ -473,7 +473,7 @@ fn run_row(run: &RunRecord, end: &CampaignEnd) -> Markup {
     }
 }
 
-fn totals(end: &CampaignEnd) -> Markup {
+fn totals(end: &CampaignEnd) -> Html {
     let tally = &end.runs.tally;
     let number = words::grouped;
     let (operations, faults) = (tally.operations, tally.faults);

@@ -15,7 +15,7 @@ use chaos::text::bare;
 use chaos_checker::{Attempt, Retold};
 use chaos_node::Nanos;
 use chaos_property::{Evidence, FaultRecord};
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -35,7 +35,7 @@ const DECIMAL: usize = 7;
 const LONGEST: usize = 120;
 
 /// What went over the wire for these operations, if their client keeps that.
-fn requests(run: &Run<'_>, operations: &[&Operation]) -> Markup {
+fn requests(run: &Run<'_>, operations: &[&Operation]) -> Html {
     let (all, history) = (Exchange::all(run.execution), &run.execution.history);
     exchanges(operations.iter().filter_map(|op| {
         let end = history.iter().find(|it| it.index > op.index && it.process == op.process)?;
@@ -55,7 +55,7 @@ pub(super) fn counterexample(
     run: &Run<'_>,
     violation: &Violation,
     operations: &[Operation],
-) -> Markup {
+) -> Html {
     if let Some(lost) = LostUpdate::of(run, violation, operations) {
         return lost_update(run, violation, operations, &lost);
     }
@@ -95,7 +95,7 @@ pub(super) fn drawn(
     is_of_orders: bool,
     operations: &[Operation],
     attempts: Option<&Attempts>,
-) -> Markup {
+) -> Html {
     let events = attempts.map_or(&violation.events, |attempts| &attempts.events);
     let all: Vec<_> = operations.iter().filter(|op| events.contains(&op.index)).collect();
     let Some(culprit) = culprit(&all, violation) else { return explanation(violation) };
@@ -157,7 +157,7 @@ pub(super) fn drawn(
 }
 
 /// For a violation without operations.
-fn explanation(violation: &Evidence) -> Markup {
+fn explanation(violation: &Evidence) -> Html {
     html! {
         @if !violation.story.is_empty() {
             section #counterexample {
@@ -174,7 +174,7 @@ fn lost_update(
     violation: &Violation,
     operations: &[Operation],
     lost: &LostUpdate,
-) -> Markup {
+) -> Html {
     let all: Vec<_> = operations.iter().filter(|op| lost.events.contains(&op.index)).collect();
     let shown = &all[all.len().saturating_sub(MOST)..];
     let Some(read) = shown.last() else { return html! {} };
@@ -307,7 +307,7 @@ impl<'a> Drawing<'a> {
         (before as f64 + between) * 100.0 / (self.moments.len() + 1) as f64
     }
 
-    fn svg(&self, violation: &Evidence) -> Markup {
+    fn svg(&self, violation: &Evidence) -> Html {
         let about = text::one_line(&violation.summary);
         let rows = self.rows();
         let top = rows.iter().max().map_or(0, |last| (last + 1) * FAULT + 6);
@@ -377,7 +377,7 @@ impl<'a> Drawing<'a> {
     }
 
     /// A band over all lanes. Above them are the fault's name and a strip of the same length.
-    fn fault(&self, fault: &FaultRecord, y: usize, bottom: usize) -> Markup {
+    fn fault(&self, fault: &FaultRecord, y: usize, bottom: usize) -> Html {
         let (from, to) = self.fault_place(fault);
         let (x, width) = (percent(from), percent(to - from));
         let fits = self.name_place(fault).0 >= from;
@@ -395,7 +395,7 @@ impl<'a> Drawing<'a> {
 
     /// An operation below its words, which have room up to the client's next operation. Without a known
     /// outcome it has no end.
-    fn bar(&self, name: &str, operation: &Operation, next: Option<&Operation>) -> Markup {
+    fn bar(&self, name: &str, operation: &Operation, next: Option<&Operation>) -> Html {
         const LETTER: f64 = 7.8;
         // The node's name stands behind the mark of an attempt.
         const NODE: f64 = 26.0;
@@ -495,7 +495,7 @@ impl Attempts {
     }
 
     /// The places of an operation in the orders, as marks at the start of its bar.
-    fn marks(&self, operation: &Operation, x: &str) -> Markup {
+    fn marks(&self, operation: &Operation, x: &str) -> Html {
         let own = self.events.iter().position(|event| *event == operation.index);
         let mark = |attempt: &Attempt| match attempt
             .placed
@@ -515,7 +515,7 @@ impl Attempts {
         }
     }
 
-    fn choice(&self, operations: &[&Operation], keys: &str) -> Markup {
+    fn choice(&self, operations: &[&Operation], keys: &str) -> Html {
         let several = self.shown().count() > 1;
         html! {
             fieldset.attempts {
@@ -536,7 +536,7 @@ impl Attempts {
         }
     }
 
-    fn explained(&self, attempt: &Attempt, operations: &[&Operation], keys: &str) -> Markup {
+    fn explained(&self, attempt: &Attempt, operations: &[&Operation], keys: &str) -> Html {
         let named = |place: usize| {
             let index = self.events.get(place);
             let operation = operations.iter().find(|op| Some(&op.index) == index);

@@ -7,13 +7,13 @@ use crate::report::{cases, words};
 use chaos::facts::notes::ServiceKind;
 use chaos::faults::Kind;
 use chaos::text;
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::collections::BTreeSet;
 
 /// Tests and assertions that are shown.
 const MOST_CASES: usize = 2_000;
 
-pub(super) fn properties(end: &CampaignEnd) -> Markup {
+pub(super) fn properties(end: &CampaignEnd) -> Html {
     let lacks_data = end.start.workloads.iter().all(|workload| workload.clientless);
     html! {
         @if end.runs.tally.runs() > 0 {
@@ -63,7 +63,7 @@ fn result(checked: Checked) -> String {
 }
 
 /// A column for each kind of fault. The rows are services, and the roles of victims if nodes report a leader.
-pub(super) fn faults(end: &CampaignEnd) -> Markup {
+pub(super) fn faults(end: &CampaignEnd) -> Html {
     let (sums, workloads) = (&end.runs.coverage, &end.start.workloads);
     let planned = workloads
         .iter()
@@ -132,7 +132,7 @@ fn services(end: &CampaignEnd) -> Vec<(String, &Service)> {
     all
 }
 
-pub(super) fn own_tests(end: &CampaignEnd) -> Markup {
+pub(super) fn own_tests(end: &CampaignEnd) -> Html {
     html! {
         @for table in cases::tables(&end.runs.cases) {
             section id=(table.title.to_lowercase()) {
@@ -164,7 +164,7 @@ pub(super) fn own_tests(end: &CampaignEnd) -> Markup {
 }
 
 /// The rare paths that nodes took.
-pub(super) fn marks(end: &CampaignEnd) -> Markup {
+pub(super) fn marks(end: &CampaignEnd) -> Html {
     let marks = end.marks();
     html! {
         @if !marks.is_empty() {

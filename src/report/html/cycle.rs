@@ -3,12 +3,12 @@
 use chaos::story::Operation;
 use chaos::text;
 use chaos_property::Cycle;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// The longest text of a transaction, in characters.
 const LONGEST: usize = 400;
 
-pub(super) fn circle(cycle: &Cycle, operations: &[Operation]) -> Markup {
+pub(super) fn circle(cycle: &Cycle, operations: &[Operation]) -> Html {
     let last = cycle.dependencies.len().saturating_sub(1);
     html! {
         p { "Each of these transactions came before the next one, and the last before the first. No order allows that." }
@@ -25,7 +25,7 @@ pub(super) fn circle(cycle: &Cycle, operations: &[Operation]) -> Markup {
     }
 }
 
-fn transaction(cycle: &Cycle, place: usize, operations: &[Operation]) -> Markup {
+fn transaction(cycle: &Cycle, place: usize, operations: &[Operation]) -> Html {
     let index = cycle.transactions.get(place);
     let operation = operations.iter().find(|operation| Some(&operation.index) == index);
     html! {

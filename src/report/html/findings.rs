@@ -7,13 +7,13 @@ use crate::record::{CampaignEnd, Finding, Fixed, State};
 use crate::report::folder::PAGE;
 use crate::report::words;
 use chaos::text;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// Findings that are shown, and runs of each.
 const MOST: usize = 100;
 const RUNS: usize = 12;
 
-pub(super) fn section(end: &CampaignEnd) -> Markup {
+pub(super) fn section(end: &CampaignEnd) -> Html {
     let (mut all, fixed) = (end.findings(), end.fixed());
     all.retain(|it| it.state != State::Expected);
     let new = all.iter().filter(|it| it.state == State::New).count();
@@ -35,7 +35,7 @@ pub(super) fn section(end: &CampaignEnd) -> Markup {
     }
 }
 
-pub(super) fn expected(end: &CampaignEnd) -> Markup {
+pub(super) fn expected(end: &CampaignEnd) -> Html {
     let mut all = end.findings();
     all.retain(|it| it.state == State::Expected);
     html! {
@@ -48,7 +48,7 @@ pub(super) fn expected(end: &CampaignEnd) -> Markup {
     }
 }
 
-fn entry(finding: &Finding<'_>, end: &CampaignEnd) -> Markup {
+fn entry(finding: &Finding<'_>, end: &CampaignEnd) -> Html {
     let (is_new, title) = (finding.state == State::New, with_code(&words::title(finding)));
     let runs = || [&finding.example].into_iter().chain(&finding.others).take(RUNS);
     html! {
@@ -79,7 +79,7 @@ fn entry(finding: &Finding<'_>, end: &CampaignEnd) -> Markup {
     }
 }
 
-fn details(finding: &Finding<'_>) -> Markup {
+fn details(finding: &Finding<'_>) -> Html {
     html! {
         p { (with_code(&text::one_line(finding.summary()))) }
         @if let Some(consequences) = words::consequences(finding) { p { (consequences) } }
@@ -100,7 +100,7 @@ fn details(finding: &Finding<'_>) -> Markup {
     }
 }
 
-fn fixed_entry(Fixed { finding, verification, .. }: &Fixed<'_>) -> Markup {
+fn fixed_entry(Fixed { finding, verification, .. }: &Fixed<'_>) -> Html {
     html! {
         li.settled {
             p.kicker { span.badge.valid { "fixed" } code { (finding.id) } }

@@ -9,7 +9,7 @@ use chaos::text;
 use chaos_checker::Retold;
 use chaos_node::Nanos;
 use chaos_property::Evidence;
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::collections::BTreeMap;
 
 /// Operations that refute a history. Their positions in it stand for their times, because a history may have none.
@@ -42,7 +42,7 @@ pub(crate) fn history_page(
 }
 
 impl Counterexample {
-    fn sections(&self) -> Markup {
+    fn sections(&self) -> Html {
         let retold = self.retold.iter().flat_map(|retold| &retold.operations);
         let all = self.operations.iter().chain(retold.clone());
         let all = BTreeMap::from_iter(all.map(|operation| (operation.invoke_index, operation)));

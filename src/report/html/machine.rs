@@ -3,9 +3,9 @@
 use chaos::facts::machine_log::MachineLog;
 use chaos::story::{Run, machine};
 use chaos::text;
-use maud::{Markup, html};
+use maud::{Html, html};
 
-pub(super) fn cause(lines: &[String]) -> Markup {
+pub(super) fn cause(lines: &[String]) -> Html {
     html! {
         @if !lines.is_empty() {
             pre.story.caveat { @for line in lines { (text::one_line(line)) "\n" } }
@@ -13,7 +13,7 @@ pub(super) fn cause(lines: &[String]) -> Markup {
     }
 }
 
-pub(super) fn section(run: &Run<'_>) -> Markup {
+pub(super) fn section(run: &Run<'_>) -> Html {
     html! {
         @if let Some(own) = &run.plan.machine {
             section #machine {

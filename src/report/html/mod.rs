@@ -28,7 +28,7 @@ use chaos::facts::notes::Exchange;
 use chaos::text;
 use flate2::Compression;
 use flate2::write::GzEncoder;
-use maud::{DOCTYPE, Markup, PreEscaped, html};
+use maud::{DOCTYPE, Html, html};
 use percent_encoding::{AsciiSet, percent_encode};
 use serde::Serialize;
 use std::io::{self, Write};
@@ -49,12 +49,12 @@ enum Stage {
 }
 
 /// A whole page around its content.
-fn page(title: &str, stage: Stage, content: &Markup) -> String {
+fn page(title: &str, stage: Stage, content: &Html) -> String {
     styled_page(title, stage, "", content)
 }
 
 /// The same with further CSS.
-fn styled_page(title: &str, stage: Stage, style: &str, content: &Markup) -> String {
+fn styled_page(title: &str, stage: Stage, style: &'static str, content: &Html) -> String {
     let page = html! {
         (DOCTYPE)
         html lang="en" data-running[stage == Stage::Running] {
@@ -64,14 +64,14 @@ fn styled_page(title: &str, stage: Stage, style: &str, content: &Markup) -> Stri
                 meta name="color-scheme" content="light dark";
                 meta http-equiv="Content-Security-Policy" content=(POLICY);
                 title { (title) }
-                style { (PreEscaped(STYLE)) (PreEscaped(style)) }
+                style { (Html::from_already_escaped_const(STYLE)) (Html::from_already_escaped_const(style)) }
             }
             body {
                 main { (content) }
                 footer {
                     "chaos " (env!("CARGO_PKG_VERSION")) ". This page needs no network."
                 }
-                script { (PreEscaped(SCRIPT)) }
+                script { (Html::from_already_escaped_const(SCRIPT)) }
             }
         }
     };
@@ -79,7 +79,7 @@ fn styled_page(title: &str, stage: Stage, style: &str, content: &Markup) -> Stri
 }
 
 /// Where a page was written, for `page.js`. Its commands name `folder`, and its links work while its path ends with `home`.
-fn place(folder: &Path, home: &Path) -> Markup {
+fn place(folder: &Path, home: &Path) -> Html {
     html! { span #place hidden data-folder=(folder.to_string_lossy()) data-home=(home.to_string_lossy()) {} }
 }
 
@@ -113,7 +113,7 @@ fn href(path: &Path) -> String {
 }
 
 /// Requests and their responses, each below its caption.
-fn exchanges<'a>(all: impl Iterator<Item = (Option<String>, &'a Exchange)>) -> Markup {
+fn exchanges<'a>(all: impl Iterator<Item = (Option<String>, &'a Exchange)>) -> Html {
     html! {
         @for (caption, exchange) in all {
             @if let Some(caption) = caption { h3 { (text::one_line(&caption)) } }
@@ -126,7 +126,7 @@ fn exchanges<'a>(all: impl Iterator<Item = (Option<String>, &'a Exchange)>) -> M
 }
 
 /// The lines of a script, for a workload.
-fn steps(lines: &[String]) -> Markup {
+fn steps(lines: &[String]) -> Html {
     html! {
         @if !lines.is_empty() {
             pre.story { @for line in lines { (chaos::text::one_line(line)) "\n" } }
@@ -135,7 +135,7 @@ fn steps(lines: &[String]) -> Markup {
 }
 
 /// Sets what stands between backticks as code, if they come in pairs.
-fn with_code(text: &str) -> Markup {
+fn with_code(text: &str) -> Html {
     let parts: Vec<&str> = text.split('`').collect();
     html! {
         @if parts.len().is_multiple_of(2) { (text) } @else {

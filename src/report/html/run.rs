@@ -18,7 +18,7 @@ use chaos::workload::steps_of;
 use chaos_node::{Nanos, NodeId};
 use chaos_property::{FaultRecord, NodeRecord, Repeat, Timeline};
 use chaos_story::Story;
-use maud::{Markup, PreEscaped, html};
+use maud::{Html, html};
 use std::collections::BTreeSet;
 use std::ops::Range;
 use std::path::Path;
@@ -52,7 +52,8 @@ pub(crate) fn with_link(page: &str, href: &str, text: &str) -> String {
     if page.contains(&format!("<a href=\"{href}\">")) {
         return page.to_owned();
     }
-    let link = html! { a href=(href) { (with_code(text)) } (PreEscaped(LINK)) };
+    let link =
+        html! { a href=(href) { (with_code(text)) } (Html::from_already_escaped_const(LINK)) };
     page.replacen(LINK, &link.into_string(), 1)
 }
 
@@ -121,7 +122,7 @@ pub fn run_page(run: &Run<'_>) -> String {
         (about_run(run))
         @if has_cluster {
             script #run-data type="text/plain" { (compressed(&data)) }
-            script { "'use strict';\n{\n" @for part in SCRIPT { (PreEscaped(part)) } "}\n" }
+            script { "'use strict';\n{\n" @for part in SCRIPT { (Html::from_already_escaped_const(part)) } "}\n" }
         }
     };
     let style = if story.is_some() { include_str!("story.css") } else { "" };
@@ -172,7 +173,7 @@ fn end(run: &Run<'_>) -> Nanos {
     run.execution.phases.end.max(history.max(trace).unwrap_or(Nanos::ZERO))
 }
 
-fn header(run: &Run<'_>, violation: Option<&Violation>) -> Markup {
+fn header(run: &Run<'_>, violation: Option<&Violation>) -> Html {
     let status = run.status();
     let (badge, headline) = match violation {
         Some(violation) => {
@@ -195,7 +196,7 @@ fn header(run: &Run<'_>, violation: Option<&Violation>) -> Markup {
             p.kicker {
                 span class={ "badge " (words::status(status)) } { (badge) }
                 (text::one_line(&run.plan.workload)) " · "
-                (PreEscaped(NAME)) (run.plan.name()) (PreEscaped(NAME)) " · "
+                (Html::from_already_escaped_const(NAME)) (run.plan.name()) (Html::from_already_escaped_const(NAME)) " · "
                 (words::count(u64::from(run.plan.nodes), "node"))
                 @if let Some(mutant) = &run.plan.target.mutant {
                     " · mutant " (text::one_line(mutant))
@@ -222,12 +223,12 @@ fn header(run: &Run<'_>, violation: Option<&Violation>) -> Markup {
             @if let Some(trouble) = &run.execution.trouble {
                 p { "Properties that are not violated are unknown: " (with_code(&text::one_line(trouble))) "." }
             }
-            nav { (PreEscaped(LINK)) }
+            nav { (Html::from_already_escaped_const(LINK)) }
         }
     }
 }
 
-fn reproduction(run: &Run<'_>) -> Markup {
+fn reproduction(run: &Run<'_>) -> Html {
     html! {
         section #reproduce {
             h2 { "Reproduce it" }
@@ -255,7 +256,7 @@ fn repeated(repeat: &Repeat) -> String {
 }
 
 /// The place where the script draws.
-fn timeline(run: &Run<'_>) -> Markup {
+fn timeline(run: &Run<'_>) -> Html {
     let phases = run.execution.phases;
     let recovered = if run.reads_after_recovery() { "serves again" } else { "all keys read" };
     let drill = (!run.plan.drill.is_empty()).then_some(("drill over", phases.drilled));
@@ -304,7 +305,7 @@ fn operation_table(
     guilty: &BTreeSet<u64>,
     window: &Range<Nanos>,
     moment: Option<Nanos>,
-) -> Markup {
+) -> Html {
     let wanted = |op: &&Operation| guilty.contains(&op.index) || op.overlaps(window);
     let all: Vec<_> = operations.iter().filter(wanted).collect();
     let cut = all.len().saturating_sub(MOST_OPERATIONS);
@@ -347,7 +348,7 @@ fn operation_table(
     }
 }
 
-fn operation_row(op: &Operation, guilty: bool, moment: Option<Nanos>, has_nodes: bool) -> Markup {
+fn operation_row(op: &Operation, guilty: bool, moment: Option<Nanos>, has_nodes: bool) -> Html {
     let cell = |text: &str, most: usize| text::shortened(&text::one_line(text), most).into_owned();
     let took = op.ret.map(|ret| words::span(ret.saturating_sub(op.call)));
     html! {
@@ -367,7 +368,7 @@ fn operation_row(op: &Operation, guilty: bool, moment: Option<Nanos>, has_nodes:
     }
 }
 
-fn faults(run: &Run<'_>) -> Markup {
+fn faults(run: &Run<'_>) -> Html {
     let faults = &run.faults();
     let applied = faults.iter().filter(|fault| fault.applied.is_some()).count();
     let effective = faults.iter().filter(|fault| fault.effect.is_some()).count();
@@ -403,7 +404,7 @@ fn faults(run: &Run<'_>) -> Markup {
     }
 }
 
-fn fault_row(fault: &FaultRecord, names: &Names) -> Markup {
+fn fault_row(fault: &FaultRecord, names: &Names) -> Html {
     let victims: Vec<_> = fault.victims.iter().map(|node| names.of(*node)).collect();
     let time = |time: Option<Nanos>| time.map_or("never".to_owned(), words::at);
     let effect = text::one_line(fault.effect.as_deref().unwrap_or("none"));
@@ -428,7 +429,7 @@ fn found(verdict: &Verdict) -> (&'static str, &'static str, &str) {
     }
 }
 
-fn checks(outcomes: &[Outcome], headline: Option<&Violation>) -> Markup {
+fn checks(outcomes: &[Outcome], headline: Option<&Violation>) -> Html {
     html! {
         section.wide #checks {
             h2 { "Checks" }
@@ -453,7 +454,7 @@ fn checks(outcomes: &[Outcome], headline: Option<&Violation>) -> Markup {
     }
 }
 
-fn node(run: &Run<'_>, id: NodeId, record: &NodeRecord) -> Markup {
+fn node(run: &Run<'_>, id: NodeId, record: &NodeRecord) -> Html {
     let own = run.execution.log().filter(|line| line.traced.node == id);
     let notes: Vec<String> = own.filter_map(|line| words::note(&line, run.vocabulary())).collect();
     let (stderr, cut) = text::tail(&record.stderr, MOST_STDERR);
@@ -485,7 +486,7 @@ fn node(run: &Run<'_>, id: NodeId, record: &NodeRecord) -> Markup {
     }
 }
 
-fn about_run(run: &Run<'_>) -> Markup {
+fn about_run(run: &Run<'_>) -> Html {
     let (plan, phases) = (run.plan, run.execution.phases);
     // The duration of a script is only a limit.
     let duration = match (phases.ready, phases.healed) {

@@ -2,10 +2,10 @@
 
 use crate::record::CampaignEnd;
 use crate::report::search;
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::collections::BTreeMap;
 
-pub(super) fn section(end: &CampaignEnd) -> Markup {
+pub(super) fn section(end: &CampaignEnd) -> Html {
     let (caused, sweep, reached) = (search::caused(end), search::sweep(end), search::reached(end));
     html! {
         @if caused.is_some() || sweep.is_some() || reached.is_some() {
@@ -22,7 +22,7 @@ pub(super) fn section(end: &CampaignEnd) -> Markup {
     }
 }
 
-fn plot(end: &CampaignEnd) -> Markup {
+fn plot(end: &CampaignEnd) -> Html {
     let (all, runs) = search::discoveries(end);
     let corner = |(run, count): (&u64, usize)| {
         (50 + run.saturating_mul(540) / runs, 130 - count * 120 / all.len())

@@ -3,7 +3,7 @@
 use super::{Stage, page, with_code};
 use crate::report::line_coverage::{details, sentences};
 use chaos_backend_coverage::{Coverage, CoveredFile, LineState};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 pub const SOURCES_PAGE: &str = "coverage.html";
 const STATES: [LineState; 3] = [LineState::Never, LineState::AfterFault, LineState::Ran];
@@ -18,7 +18,7 @@ fn look(state: LineState) -> (&'static str, char, &'static str) {
 }
 
 /// For the campaign's report.
-pub(super) fn section(coverage: &Coverage) -> Markup {
+pub(super) fn section(coverage: &Coverage) -> Html {
     html! {
         section #lines {
             h2 { "Code that never ran" }
@@ -54,7 +54,7 @@ pub fn sources_page(coverage: &Coverage) -> String {
     page("Coverage", Stage::Ended, &content)
 }
 
-fn listing(index: usize, file: &CoveredFile) -> Markup {
+fn listing(index: usize, file: &CoveredFile) -> Html {
     let Some(text) = &file.text else {
         let missed = file.lines.iter().filter(|(_, state)| **state == LineState::Never);
         return html! { p {

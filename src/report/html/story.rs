@@ -9,7 +9,7 @@ use chaos_story::text::INFERRED;
 use chaos_story::{
     Arrow, Emphasis, Entry, Hidden, Line, Row, RowKind, Source, Status, Story, Style,
 };
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// The hidden steps in one page, and those of them that follow the violation. The timeline has the messages of the rest.
 const MAX_HIDDEN: usize = 4000;
@@ -19,7 +19,7 @@ const LANE: usize = 30;
 const MIDDLE: usize = 11;
 const TERM_COLORS: u64 = 8;
 
-pub(super) fn section(story: &Story<'_>) -> Markup {
+pub(super) fn section(story: &Story<'_>) -> Html {
     let has_logs = story.rows.iter().any(|row| !row.log.is_empty());
     let has_variables = story.rows.iter().any(|row| !row.variables.is_empty());
     let layout = match (has_variables, has_logs) {
@@ -67,7 +67,7 @@ pub(super) fn section(story: &Story<'_>) -> Markup {
     }
 }
 
-fn legend(story: &Story<'_>, has_logs: bool) -> Markup {
+fn legend(story: &Story<'_>, has_logs: bool) -> Html {
     let has_role = |role| {
         story
             .rows
@@ -116,7 +116,7 @@ fn folds(story: &Story<'_>) -> Vec<Vec<String>> {
     all
 }
 
-fn elsewhere(hidden: &Hidden, missing: usize) -> Markup {
+fn elsewhere(hidden: &Hidden, missing: usize) -> Html {
     html! {
         div.row.fold {
             a.across href={ "#from=" (hidden.time.start.0 / 1000) "&to=" (hidden.time.end.0 / 1000) } {
@@ -127,7 +127,7 @@ fn elsewhere(hidden: &Hidden, missing: usize) -> Markup {
 }
 
 /// `number` is None inside a fold.
-fn row(story: &Story<'_>, row: &Row, number: Option<usize>) -> Markup {
+fn row(story: &Story<'_>, row: &Row, number: Option<usize>) -> Html {
     let kind = match row.kind {
         RowKind::Step | RowKind::Client => "step",
         RowKind::Fault => "fault",
@@ -171,7 +171,7 @@ fn row(story: &Story<'_>, row: &Row, number: Option<usize>) -> Markup {
     }
 }
 
-fn spans(line: &Line) -> Markup {
+fn spans(line: &Line) -> Html {
     let class = |style| match style {
         Style::Plain => None,
         Style::Sender | Style::Timer => Some("dim"),
@@ -192,7 +192,7 @@ fn spans(line: &Line) -> Markup {
     }
 }
 
-fn log(entries: &[Entry]) -> Markup {
+fn log(entries: &[Entry]) -> Html {
     html! {
         @for entry in entries {
             @match entry {
@@ -219,7 +219,7 @@ fn x(node: Option<NodeId>) -> usize {
     LANE / 2 + LANE * node.map_or(0, |node| usize::from(node.0))
 }
 
-fn lanes(row: &Row) -> Markup {
+fn lanes(row: &Row) -> Html {
     let arrow = |Arrow { from, to, .. }: &Arrow| {
         let (tip, back) = if from > to { (x(*to) + 8, 6) } else { (x(*to) - 8, -6) };
         format!("M{} {MIDDLE}H{tip}m{back} -3.5l{} 3.5l{back} 3.5", x(*from), -back)

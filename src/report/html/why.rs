@@ -8,7 +8,7 @@ use chaos::story::{self, Run};
 use chaos::text;
 use chaos_node::Nanos;
 use chaos_property::Timeline;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// Texts of a run are escaped, so none contains these.
 const BEGIN: &str = "<!-- why -->";
@@ -31,7 +31,7 @@ pub(crate) fn with_why(page: &str, run: &Run<'_>, finding: &Finding) -> Option<S
     Some(format!("{head}</header>{BEGIN}{}{END}{rest}", section(run, finding).into_string()))
 }
 
-fn section(run: &Run<'_>, finding: &Finding) -> Markup {
+fn section(run: &Run<'_>, finding: &Finding) -> Html {
     html! {
         section #why {
             h2 { "When did it become inevitable?" }
@@ -59,7 +59,7 @@ fn section(run: &Run<'_>, finding: &Finding) -> Markup {
     }
 }
 
-fn plot(run: &Run<'_>, finding: &Finding) -> Markup {
+fn plot(run: &Run<'_>, finding: &Finding) -> Html {
     let phases = run.execution.phases;
     let (start, end) = (phases.ready.unwrap_or_default(), phases.end);
     let length = end.saturating_sub(start).max(Nanos(1));
@@ -113,7 +113,7 @@ fn plot(run: &Run<'_>, finding: &Finding) -> Markup {
 }
 
 /// What happened during the jump.
-fn events(run: &Run<'_>, finding: &Finding, jump: Interval) -> Markup {
+fn events(run: &Run<'_>, finding: &Finding, jump: Interval) -> Html {
     let Interval { from, to } = jump;
     let earlier = run.execution.faults.iter().filter(|fault| {
         fault.applied.is_some_and(|at| at < from) && fault.ended.is_none_or(|at| at >= from)
@@ -150,7 +150,7 @@ fn events(run: &Run<'_>, finding: &Finding, jump: Interval) -> Markup {
     }
 }
 
-fn lines(title: &str, lines: &[String]) -> Markup {
+fn lines(title: &str, lines: &[String]) -> Html {
     html! {
         @if !lines.is_empty() {
             h3 { (title) }
