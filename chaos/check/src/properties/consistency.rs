@@ -82,7 +82,7 @@ fn with_reads(run: &Run<'_>, keeps: impl Fn(&Operation<'_>) -> bool) -> Verdict 
 
 /// The end of a sentence about a history that is not linearizable, if only its reads lag. After any fault, a stale read may as
 /// well be a lost write that a later one has covered, and a weaker level would hide that.
-pub(crate) fn hint(run: &Run<'_>, violation: &Evidence) -> Option<String> {
+pub(crate) fn hint(run: &Run<'_>, violation: &Evidence) -> Option<&'static str> {
     if run.execution.faults.iter().any(|it| it.applied.is_some() && it.applied <= violation.time) {
         return None;
     }
@@ -90,15 +90,10 @@ pub(crate) fn hint(run: &Run<'_>, violation: &Evidence) -> Option<String> {
     let last: BTreeMap<Value, u64> = reads.map(|read| (read.key(), read.call.index)).collect();
     let is_last = |read: &Operation<'_>| last.get(&read.key()) == Some(&read.call.index);
     Writes::of(run).filter(|_| never_written(run).is_none())?;
-    (with_reads(run, is_last) == Verdict::Valid).then_some(())?;
-    let sessions = [&READ_YOUR_WRITES, &MONOTONIC_READS].into_iter();
-    let held = sessions.filter(|it| (it.check)(run) == Verdict::Valid).map(|it| it.name);
-    let level = match held.collect::<Vec<_>>()[..] {
-        [] => EVENTUAL.name.to_owned(),
-        [one] => one.to_owned(),
-        ref both => format!("[{}]", both.join(", ")),
-    };
-    Some(format!(". If reads may lag, add `consistency: {level}`, which this history satisfies"))
+    // A history can refute a level, but a shrunk one is too short to show that a level holds.
+    (with_reads(run, is_last) == Verdict::Valid).then_some(
+        ". If reads may lag, add `consistency: eventual`, or a stronger level that your system promises",
+    )
 }
 
 /// The operations that may have taken effect, by key and value.
@@ -307,7 +302,7 @@ mod tests {
     }
 
     #[test]
-    fn a_violation_of_linearizability_names_the_level_that_holds() {
+    fn a_violation_of_linearizability_advises_a_weaker_level_if_reads_only_lag() {
         let mut plan = Plan { checks: vec![Property::LINEARIZABLE], ..plan() };
         plan.target.server = serde_json::from_str(r#"{ "api": "kv", "patience": 1 }"#).unwrap();
         let summary = |last| {
@@ -315,7 +310,7 @@ mod tests {
                 history(&[(0, "put", "1"), (0, "put", "2"), (0, "get", "1"), (1, "get", last)]);
             foremost(&check(&plan, &history.into(), &Budget::default())).unwrap().summary.clone()
         };
-        assert!(summary("2").contains("`consistency: monotonic-reads`"));
+        assert!(summary("2").contains("`consistency: eventual`"));
         assert!(!summary("1").contains("consistency"));
     }
 
