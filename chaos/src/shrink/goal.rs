@@ -2,11 +2,12 @@
 
 use super::Trials;
 use super::failed::Failed;
-use crate::check::{ViolationKind, check};
+use crate::check::{Property, ViolationKind, check};
 use crate::facts::Recorded;
 use crate::faults::disk::POSIX_ONLY;
 use crate::finding::{Case, Failure, Id, Signature};
 use crate::plan::Plan;
+use crate::stack_trace::origin;
 use chaos_checker::Budget;
 use chaos_node::Observation;
 use chaos_property::{Evidence, Execution};
@@ -19,6 +20,8 @@ pub struct Goal {
     pub log: Option<String>,
     /// Whether it may follow a disk state that POSIX allows but ext4 never produces.
     posix_only: bool,
+    /// The [`origin`] of a test's failure. The signature has only the name of the test, which may fail in several ways.
+    origin: Option<BTreeSet<String>>,
     /// What a derived script may show instead.
     siblings: Vec<Signature>,
 }
@@ -29,7 +32,7 @@ impl Goal {
     }
 
     pub fn showing(signature: Signature) -> Goal {
-        Goal { signature, log: None, posix_only: true, siblings: Vec::new() }
+        Goal { signature, log: None, posix_only: true, origin: None, siblings: Vec::new() }
     }
 
     /// A lost write looks like a stale read if a node that still has it leads again. No short script has that return,
@@ -84,6 +87,9 @@ impl Goal {
         }
         let evidence = goal.evidence(plan, &execution, trials.stop).unwrap_or_default();
         goal.posix_only = is_posix_only(&evidence, &execution);
+        if plan.target.is_test() && goal.signature.property() == Some(Property::TESTS) {
+            goal.origin = Some(origin(&evidence.summary));
+        }
         (goal, Failed { execution, evidence })
     }
 
@@ -108,7 +114,9 @@ impl Goal {
         let outcomes = check(&judged, execution, budget);
         let violation = |signature: &Signature| signature.violation(&judged, execution, &outcomes);
         let evidence = self.signatures(plan).find_map(violation)?.evidence;
-        (self.posix_only || !is_posix_only(&evidence, execution)).then_some(evidence)
+        let has_origin = self.origin.as_ref().is_none_or(|own| *own == origin(&evidence.summary));
+        (has_origin && (self.posix_only || !is_posix_only(&evidence, execution)))
+            .then_some(evidence)
     }
 }
 
@@ -121,9 +129,11 @@ fn is_posix_only(evidence: &Evidence, execution: &Execution) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::Goal;
+    use super::{Goal, Property, Recorded, Trials};
+    use crate::facts::notes::{CommandEnd, CommandFailure, CommandResult, Note, execution};
     use crate::finding::{Case, Id, Signature};
     use crate::plan::script::{Act, ScriptStep};
+    use crate::shrink::tests::{Stub, plan_of_test};
     use crate::testing::history;
     use chaos_checker::Budget;
 
@@ -148,5 +158,35 @@ mod tests {
                 "{operations} {needs_proof} {accepted}"
             );
         }
+    }
+
+    #[test]
+    fn a_test_must_fail_in_the_same_line() {
+        let failing = |summary: &str| -> Recorded {
+            let failure = CommandFailure {
+                kind: "TestA".into(),
+                summary: summary.into(),
+                output: String::new(),
+                others: [].into(),
+                stopped_early: false,
+            };
+            let end = CommandEnd {
+                command: "test".into(),
+                client: None,
+                is_setup: false,
+                result: CommandResult::Failed(failure),
+                subtests: [].into(),
+            };
+            execution(&[Note::Command(end)]).into()
+        };
+        let (plan, targets, stop) = (plan_of_test(), &crate::test_targets(), &|| false);
+        let (goal, _) = Goal::showing(Signature::any(Property::TESTS)).starting_from(
+            &plan,
+            failing("TestA failed: a_test.go:7: got 1"),
+            Trials { world: &Stub::default(), targets, stop },
+        );
+        let is_met = |summary| goal.evidence(&plan, &failing(summary), stop).is_some();
+        assert!(is_met("TestA failed: a_test.go:7: got nothing"));
+        assert!(!is_met("TestA failed: a_test.go:9: got 1"));
     }
 }

@@ -12,6 +12,8 @@ mod site;
 #[cfg(test)]
 mod tests;
 
+pub use message::origin;
+
 use crate::crash_reports::{OOM_KILLED, Report, STILL_RUNNING, without_colours};
 use crate::facts::Recorded;
 use crate::facts::log_times;

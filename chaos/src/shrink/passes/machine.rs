@@ -1,10 +1,9 @@
 //! Shrinks the machine of an exact run: first whole dimensions, then single events, then the date.
 
-use super::Shrinker;
+use super::{MAX_SCHEDULES, Shrinker};
 use crate::experiment::vary::{Fork, reschedule};
 use crate::facts::machine_log::MachineLog;
 use crate::plan::{Dimension, Machine, Plan};
-use crate::shrink::failed::Failed;
 use crate::shrink::reseeded;
 use crate::story::machine::MANY_EVENTS;
 use std::time::Duration;
@@ -15,26 +14,32 @@ const SEEDS: usize = 10;
 /// One dimension may only move the run to where another one matters. So each is tried alone, with so many seeds or
 /// fractions of a second.
 const ATTEMPTS: usize = 25;
-/// The maximum number of schedules in which a second failure is sought: as many as `chaos test` needs for a rare race.
-const SCHEDULES: usize = 100;
 
 /// Returns the ids of the events that happen in the best plan.
 type Events = fn(&Shrinker<'_>) -> Vec<u32>;
 
 pub(super) fn simplify(shrinker: &mut Shrinker<'_>) {
-    let events: Events = |shrinker| MachineLog::of(&shrinker.failed.execution).ids;
-    search(shrinker, events);
-    // The operations and faults of a cluster have been shrunk for one schedule, and seldom fail in another.
-    if shrinker.plan.target.is_test() {
-        search_another_schedule(shrinker, events);
-    }
+    search(shrinker, |shrinker| MachineLog::of(&shrinker.failed.execution).ids);
     let (machine, loops) =
         (Machine::of(&shrinker.plan), MachineLog::of(&shrinker.failed.execution).loops);
     let minimal = machine.is_ordinary() || !shrinker.is_over();
     shrinker.plan = shrinker.plan.clone().on(Machine { minimal, ..machine }).with_loops(loops);
 }
 
+/// Removing an event shifts all later ones. So a race that needs one context switch can seem to need hundreds, if they have
+/// led to it by chance. If many events of a test are left, a second schedule is therefore shrunk.
 fn search(shrinker: &mut Shrinker<'_>, events: Events) {
+    search_schedule(shrinker, events);
+    // The operations and faults of a cluster have been shrunk for one schedule, and seldom fail in another.
+    if shrinker.plan.target.is_test()
+        && events(shrinker).len() > MANY_EVENTS
+        && change_schedule(shrinker)
+    {
+        search_schedule(shrinker, events);
+    }
+}
+
+fn search_schedule(shrinker: &mut Shrinker<'_>, events: Events) {
     // A search that was interrupted continues with the events.
     if !Machine::of(&shrinker.plan).narrowed {
         if Machine::of(&shrinker.plan).is_ordinary() || make_ordinary(shrinker) {
@@ -65,34 +70,17 @@ fn search(shrinker: &mut Shrinker<'_>, events: Events) {
     shrinker.first_of(&plans);
 }
 
-/// Removing an event shifts all later ones. So a race that needs one context switch can seem to need hundreds, if they have
-/// led to it by chance. If many events are left, this shrinks the next schedule that fails, if its
-/// message is the same.
-fn search_another_schedule(shrinker: &mut Shrinker<'_>, events: Events) {
-    if events(shrinker).len() <= MANY_EVENTS {
-        return;
-    }
-    let (plan, failed) = (shrinker.plan.clone(), shrinker.failed.clone());
+/// Continues with the next schedule that fails.
+fn change_schedule(shrinker: &mut Shrinker<'_>) -> bool {
+    let plan = shrinker.plan.clone();
     let candidate = |index| {
         let other = reschedule(plan.clone(), Fork::Boot, reseeded(plan.seed, 2, index));
         let machine = Machine { narrowed: true, ..Machine::of(&other) };
         other.on(machine)
     };
-    let mut found = None;
-    shrinker.with_half(|shrinker| found = shrinker.consider(SCHEDULES, 1, &candidate));
-    if found.is_none() {
-        return;
-    }
-    // One test can fail in two ways, which only their messages distinguish. Counts and times in a message vary.
-    let words = |failed: &Failed| {
-        failed.evidence.summary.replace(|letter: char| letter.is_ascii_digit(), "")
-    };
-    if words(&shrinker.failed) == words(&failed) {
-        search(shrinker, events);
-    } else {
-        shrinker.failed = failed;
-        shrinker.annotate(plan);
-    }
+    let gains = shrinker.gains();
+    shrinker.with_half(|shrinker| _ = shrinker.consider(MAX_SCHEDULES, 1, &candidate));
+    shrinker.gains() > gains
 }
 
 /// Continues on an ordinary machine if that fails with the same seed, or with two others. A single other one may have
@@ -155,9 +143,10 @@ fn remove_events(shrinker: &mut Shrinker<'_>, ids: Vec<u32>) {
 
 #[cfg(test)]
 mod tests {
-    use super::{Dimension, Events, Machine, Plan, Shrinker, search, search_another_schedule};
+    use super::{Dimension, Machine, Plan, search};
     use crate::plan::Date;
-    use crate::shrink::tests::Stub;
+    use crate::shrink::tests::{Stub, plan, plan_of_test};
+    use std::sync::atomic::{AtomicUsize, Ordering};
 
     /// Preemption has the events 0 to 99.
     fn ids(plan: &Plan) -> Vec<u32> {
@@ -170,20 +159,18 @@ mod tests {
     type Fails<'a> = dyn Fn(&Plan, &[u32]) -> bool + Sync + 'a;
 
     fn shrunk(fails: &Fails<'_>) -> Machine {
-        shrunk_by(&[search], fails)
+        shrunk_from(plan(1), fails)
     }
 
-    fn shrunk_by(steps: &[fn(&mut Shrinker<'_>, Events)], fails: &Fails<'_>) -> Machine {
-        let whole = Plan { seed: 105, preemption: true, ..crate::shrink::tests::plan(1) };
+    fn shrunk_from(plan: Plan, fails: &Fails<'_>) -> Machine {
+        let whole = Plan { seed: 105, preemption: true, ..plan };
         let whole = whole.clone().on(Machine::varied(&whole, Date::UNNAMED.next_noon()));
         assert!(fails(&whole, &ids(&whole)));
         let found = Stub::default().run(
             &whole,
             &|plan| fails(plan, &ids(plan)).then_some(plan.duration),
             |shrinker| {
-                for step in steps {
-                    step(shrinker, |shrinker| ids(&shrinker.plan));
-                }
+                search(shrinker, |shrinker| ids(&shrinker.plan));
                 true
             },
         );
@@ -201,13 +188,16 @@ mod tests {
 
     #[test]
     fn a_failure_that_needs_most_events_keeps_only_their_dimension() {
-        let trials = std::sync::atomic::AtomicUsize::new(0);
-        let left = shrunk(&|_, ids| {
-            trials.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
-            ids.len() > 95
-        });
-        assert!(left.narrowed && left.without(&[Dimension::Preemption]).is_ordinary());
-        assert!(trials.into_inner() < 100);
+        // A test gets one more schedule.
+        for (plan, max_trials) in [(plan(1), 100), (plan_of_test(), 200)] {
+            let trials = AtomicUsize::new(0);
+            let left = shrunk_from(plan, &|_, ids| {
+                trials.fetch_add(1, Ordering::Relaxed);
+                ids.len() > 95
+            });
+            assert!(left.narrowed && left.without(&[Dimension::Preemption]).is_ordinary());
+            assert!(trials.into_inner() < max_trials);
+        }
     }
 
     #[test]
@@ -218,24 +208,13 @@ mod tests {
             None => false,
         };
         assert_eq!(shrunk(&fails).events.unwrap().len(), 100);
-        assert_eq!(shrunk_by(&[search, search_another_schedule], &fails).events, Some(vec![7]));
-        // The failures of the stub have an empty message.
-        let same_message =
-            |shrinker: &mut Shrinker<'_>, _| shrinker.failed.evidence.summary = "20".into();
-        let other_message =
-            |shrinker: &mut Shrinker<'_>, _| shrinker.failed.evidence.summary = "slow".into();
-        let left = shrunk_by(&[search, same_message, search_another_schedule], &fails);
-        assert_eq!(left.events, Some(vec![7]));
-        assert_eq!(
-            shrunk_by(&[search, other_message, search_another_schedule], &fails),
-            shrunk(&fails)
-        );
+        assert_eq!(shrunk_from(plan_of_test(), &fails).events, Some(vec![7]));
     }
 
     #[test]
     fn a_failure_that_always_needs_most_events_gets_only_one_more_schedule() {
         let strategies = std::sync::Mutex::new(std::collections::BTreeSet::new());
-        let left = shrunk_by(&[search, search_another_schedule], &|plan, ids| {
+        let left = shrunk_from(plan_of_test(), &|plan, ids| {
             if ids.len() < 100 {
                 strategies.lock().unwrap().extend(Machine::of(plan).preemption);
             }

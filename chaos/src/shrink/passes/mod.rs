@@ -51,6 +51,8 @@ const FINE: [usize; 5] = [1, 4, 16, 64, 256];
 /// The maximum of a round's attempts times the parts of the case. So a large case gets fewer rounds: what is left of it
 /// usually fills a buffer or reaches a threshold, which no schedule changes.
 const MAX_ROUND: usize = 2048;
+/// The maximum number of schedules in which a test may fail again. Nearly all bugs of `benches/races.py` need fewer.
+const MAX_SCHEDULES: usize = 100;
 
 /// Returns whether the result is minimal.
 pub(super) fn run(shrinker: &mut Shrinker<'_>, keeps_steps: bool) -> bool {

@@ -1,6 +1,6 @@
 //! Selects only the failing test of a test command, which makes each later trial cheaper.
 
-use super::Shrinker;
+use super::{MAX_SCHEDULES, Shrinker};
 use crate::experiment::Witness;
 use crate::experiment::vary::{Fork, reschedule};
 use crate::facts::notes::{Note, TestOutcome, flaw};
@@ -10,7 +10,6 @@ use crate::shrink::reseeded;
 /// Without the tests before it, a test has another schedule, and may need several to fail again. Each test that is left
 /// out pays for this many.
 const SCHEDULES_PER_TEST: usize = 5;
-const MAX_SCHEDULES: usize = 100;
 
 pub(super) fn only_failing_test(shrinker: &mut Shrinker<'_>) {
     let mut tests = Vec::new();
