@@ -138,7 +138,7 @@ pub(super) struct File {
     #[schemars(with = "Option<Vec<PropertySchema>>")]
     pub(super) checks: Option<Vec<Property>>,
     /// Whether a logged crash, such as a panic of one thread, violates `no-crash` although the node keeps running: true
-    /// by default. `{ allow: [REGEX] }` ignores crashes whose message or stack trace matches.
+    /// by default. `{ allow: [REGEX] }` ignores crashes and logged errors whose message or stack trace matches.
     pub(super) logged_crashes: Option<Spanned<LoggedCrashes>>,
     /// Your own checker programs and forbidden log lines (`chaos help invariants`).
     #[serde(default)]

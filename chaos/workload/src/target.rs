@@ -106,7 +106,7 @@ pub(super) struct TargetSettings {
     ready: Option<Spanned<String>>,
     /// Your server's port for clients, if it is fixed. By default chaos chooses one, and passes it in `CHAOS_PORT`.
     port: Option<Spanned<u16>>,
-    /// How long your cluster may take to boot: 10s by default, and 60s with containers.
+    /// How long your cluster may take to boot: 10s by default, and at least 60s with containers.
     patience: Option<Time>,
     /// The user that nodes run as: `own` (the default) appears as root, and `ordinary` is unprivileged.
     user: Option<User>,

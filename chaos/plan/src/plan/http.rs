@@ -64,7 +64,7 @@ pub struct HttpRules {
     /// Where a `redirect` response names the node to try, such as `/leader`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub redirect_to: Option<Locator>,
-    /// The responses, besides 412, which mean that a `cas` found another value, or an `acquire` found the lock held.
+    /// The responses which mean that a `cas` found another value, or an `acquire` found the lock held. 412 always counts.
     #[serde(default, skip_serializing_if = "Matchers::is_empty")]
     pub mismatch: Matchers,
     /// Whether the status 202 acknowledges a write. By default the outcome of such a write is unknown.
