@@ -18,6 +18,7 @@
 mod anchors;
 mod causes;
 mod graph;
+mod order;
 mod payload;
 mod rank;
 mod rows;

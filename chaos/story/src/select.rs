@@ -1,6 +1,7 @@
 //! Keeps the best steps that fit on two screens, and folds the others.
 
 use crate::graph::{Graph, MILLISECOND, Step};
+use crate::order::sort_descending;
 use crate::rank::CERTAIN;
 use crate::words::Key;
 use crate::{Hidden, Line, Node, Row, RowKind, Source, rows, summary};
@@ -44,7 +45,7 @@ fn candidates(graph: &mut Graph<'_>) -> Vec<usize> {
     let ranked = |steps: &[Step<'_>]| {
         let mut all =
             Vec::from_iter((0..steps.len()).rev().filter(|step| steps[*step].score > least));
-        all.sort_by(|one, other| steps[*other].score.total_cmp(&steps[*one].score));
+        sort_descending(&mut all, |step| f64::from(steps[*step].score));
         all
     };
     let mut shares = FxHashMap::<Key, f32>::default();
