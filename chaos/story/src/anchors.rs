@@ -38,7 +38,7 @@ pub(crate) fn mark(graph: &mut Graph<'_>) {
 
 /// None if an operation shows the fact. A node may take several steps at one time.
 fn step_of(graph: &Graph<'_>, fact: &Fact) -> Option<usize> {
-    let Some(node) = fact.node.filter(|node| graph.node_ids().any(|known| known == *node)) else {
+    let Some(node) = fact.node.filter(|node| graph.has_node(*node)) else {
         let first = graph.steps.partition_point(|step| step.time < fact.time);
         let mut same =
             (first..graph.steps.len()).take_while(|step| graph.steps[*step].time == fact.time);

@@ -9,7 +9,7 @@ use chaos_node::{Nanos, NodeId, Observation, Reply};
 use chaos_plan::facts::steps::Io;
 use chaos_plan::plan::Names;
 use chaos_plan::vocabulary::Vocabulary;
-use chaos_property::{FaultRecord, MessageRecord, Outage};
+use chaos_property::{FaultRecord, MessageRecord, Outage, OutageKind};
 use rustc_hash::FxHashSet;
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -168,7 +168,11 @@ pub(crate) struct Change<'a> {
     pub(crate) weight: f32,
 }
 
-impl Step<'_> {
+impl<'a> Step<'a> {
+    pub(crate) fn new(time: Nanos, node: Option<NodeId>, kind: Kind<'a>) -> Step<'a> {
+        Step { time, node, kind, ..Step::default() }
+    }
+
     pub(crate) fn is_of_node(&self) -> bool {
         self.node.is_some() && !matches!(self.kind, Kind::Call(_) | Kind::Return(_))
     }
@@ -209,6 +213,10 @@ impl<'a> Graph<'a> {
         &self.nodes[usize::from(node.0) - 1]
     }
 
+    pub(crate) fn has_node(&self, node: NodeId) -> bool {
+        (1..=self.nodes.len()).contains(&usize::from(node.0))
+    }
+
     pub(crate) fn node_ids(&self) -> impl Iterator<Item = NodeId> + use<> {
         (1..).map(NodeId).take(self.nodes.len())
     }
@@ -239,6 +247,15 @@ impl<'a> Graph<'a> {
     pub(crate) fn last_step(&self, node: NodeId, position: usize) -> Option<usize> {
         let steps = &self.node(node).steps;
         steps[..steps.partition_point(|step| *step <= position)].last().copied()
+    }
+
+    /// The outages of a fault's victims that were killed, and that restart when it ends.
+    pub(crate) fn kills(&self, fault: &FaultRecord) -> impl Iterator<Item = &Outage> {
+        self.outages.iter().filter(|outage| {
+            outage.kind == OutageKind::Killed
+                && outage.to == fault.ended
+                && fault.victims.contains(&outage.node)
+        })
     }
 
     /// The number of steps up to the violation.

@@ -117,6 +117,13 @@ pub struct Span {
     pub text: String,
 }
 
+impl Span {
+    /// In characters, with the gap after it.
+    fn width(&self) -> usize {
+        self.text.chars().count() + 2
+    }
+}
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Style {
     Plain,

@@ -335,13 +335,7 @@ fn raise_faults(graph: &mut Graph<'_>) {
 
 /// A real program's response has no known trigger. The last packets that its node received may be that.
 fn raise_last_packets(graph: &mut Graph<'_>) {
-    for step in last_packets(graph) {
-        graph.steps[step].score = graph.steps[step].score.max(2.0);
-    }
-}
-
-fn last_packets(graph: &Graph<'_>) -> Vec<usize> {
-    let mut all = Vec::new();
+    let mut all = Vec::<usize>::new();
     for call in graph.calls.iter().filter(|call| call.is_blamed && graph.source == Source::Observed)
     {
         let Some(end) = call.last.map(|last| &graph.steps[last]).filter(|end| end.is_anchor) else {
@@ -355,7 +349,9 @@ fn last_packets(graph: &Graph<'_>) -> Vec<usize> {
         let during = graph.during(node, call.operation.call, end.time);
         all.extend(during.iter().rev().filter(has_data).take(2));
     }
-    all
+    for step in all {
+        graph.steps[step].score = graph.steps[step].score.max(2.0);
+    }
 }
 
 /// A missed deadline has no trigger. What still repeats shows why nothing happens, and so does a node that has lost
@@ -397,12 +393,12 @@ fn raise_late_steps(graph: &mut Graph<'_>, foreign: &[bool]) {
     let senders = last.received.iter().map(|delivery| graph.messages[delivery.message].record.from);
     let mut late = Vec::<usize>::new();
     for node in last.node.into_iter().chain(senders).filter(|_| graph.source != Source::Observed) {
-        let later = graph.during(node, graph.end + Nanos(1), graph.end + MILLISECOND * 1000).iter();
+        let later = graph.during(node, graph.end + Nanos(1), graph.end + MILLISECOND * 1000);
         let is_change = |step: &&usize| {
             let own = &graph.steps[**step];
             !own.facts.is_empty() && !own.received.is_empty() && !foreign[**step]
         };
-        late.extend(later.clone().find(is_change));
+        late.extend(later.iter().find(is_change));
     }
     for step in late {
         graph.steps[step].score = graph.steps[step].score.max(1.1);

@@ -10,7 +10,7 @@ use chaos_node::{Nanos, NodeId, Observation, Reply, Value};
 use chaos_plan::facts::steps::{Io, NO_TIMERS, TIMERS};
 use chaos_plan::faults::kill;
 use chaos_plan::vocabulary;
-use chaos_property::{FaultRecord, Outage, OutageKind};
+use chaos_property::{FaultRecord, OutageKind};
 
 /// Of the different messages that a row receives, and of those that it sends.
 const MAX_MESSAGES: usize = 3;
@@ -179,12 +179,7 @@ fn input(graph: &Graph<'_>, position: usize) -> Vec<Line> {
 /// A simulated kill may wait for the next step of each of its victims.
 fn late_deaths(graph: &Graph<'_>, fault: &FaultRecord) -> String {
     let mut text = String::new();
-    let is_its = |outage: &&Outage| {
-        outage.kind == OutageKind::Killed
-            && outage.to == fault.ended
-            && fault.victims.contains(&outage.node)
-    };
-    for outage in graph.outages.iter().filter(is_its).filter(|_| fault.kind == kill::KIND.name) {
+    for outage in graph.kills(fault).filter(|_| fault.kind == kill::KIND.name) {
         if Some(outage.from) > fault.applied {
             text +=
                 &format!("; {} dies at {:.4}", graph.name(outage.node), outage.from.as_secs_f64());
@@ -486,7 +481,7 @@ pub(crate) fn fit(mut line: Line, room: usize) -> Line {
     let mut used = 0;
     let fitting = line.iter().take_while(|span| {
         let is_first = used == 0;
-        used += span.text.chars().count() + 2;
+        used += span.width();
         is_first || used <= room
     });
     let count = fitting.count();

@@ -4,7 +4,7 @@ use crate::graph::{Graph, MILLISECOND, Step};
 use crate::order::sort_descending;
 use crate::rank::CERTAIN;
 use crate::words::Key;
-use crate::{Hidden, Line, Node, Row, RowKind, Source, rows, summary};
+use crate::{Hidden, Line, Node, Row, RowKind, Source, Span, rows, summary};
 use rustc_hash::FxHashMap;
 use std::ops::Range;
 
@@ -63,7 +63,7 @@ fn candidates(graph: &mut Graph<'_>) -> Vec<usize> {
 }
 
 fn lines(line: &Line, width: usize) -> usize {
-    1 + line.iter().map(|span| span.text.chars().count() + 2).sum::<usize>() / width.max(20)
+    1 + line.iter().map(Span::width).sum::<usize>() / width.max(20)
 }
 
 /// An estimate for the report, whose columns hold about these numbers of characters.
@@ -77,7 +77,7 @@ fn height(graph: &Graph<'_>, row: &Row) -> usize {
     };
     let cell = |cell: &[Line], width| cell.iter().map(|line| lines(line, width)).sum::<usize>();
     let boxes = 3 * row.log.len();
-    let variables: usize = row.variables.iter().map(|span| span.text.chars().count() + 2).sum();
+    let variables: usize = row.variables.iter().map(Span::width).sum();
     5 + 16
         * cell(&row.input, input)
             .max(cell(&row.effect, effect))

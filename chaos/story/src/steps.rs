@@ -111,10 +111,6 @@ fn messages<'a>(graph: &Graph<'a>) -> Vec<Message<'a>> {
     all
 }
 
-fn has_node(graph: &Graph<'_>, node: NodeId) -> bool {
-    (1..=graph.nodes.len()).contains(&usize::from(node.0))
-}
-
 fn delivery(message: usize) -> Delivery {
     Delivery { message, notice: String::new(), is_unusual: false }
 }
@@ -126,7 +122,7 @@ fn recorded<'a>(graph: &Graph<'a>) -> Vec<Step<'a>> {
     let calls = FxHashMap::from_iter(graph.calls.iter().map(|call| call.id).zip(0..));
     let call = |id: &OperationId| calls.get(&(id.session, id.sequence)).copied();
     let mut steps = Vec::with_capacity(execution.facts.steps.len());
-    for record in execution.facts.steps.iter().filter(|record| has_node(graph, record.node)) {
+    for record in execution.facts.steps.iter().filter(|record| graph.has_node(record.node)) {
         let (kind, received) = match &record.trigger {
             Trigger::Start => (Kind::Start, None),
             Trigger::Message(message) => (Kind::Node, Some(*message)),
@@ -179,7 +175,7 @@ fn events<'a>(graph: &Graph<'a>) -> Vec<(Nanos, NodeId, Event<'a>)> {
         let record = message.1.record;
         !is_handshake(record)
             && record.text.as_deref() != Some(CLOSING)
-            && has_node(graph, record.from)
+            && graph.has_node(record.from)
     };
     let pauses =
         Vec::from_iter(graph.outages.iter().filter(|outage| outage.kind == OutageKind::Paused));
@@ -219,7 +215,7 @@ fn events<'a>(graph: &Graph<'a>) -> Vec<(Nanos, NodeId, Event<'a>)> {
     for (position, message) in graph.messages.iter().enumerate().filter(is_wanted) {
         events.push((message.record.time, message.record.from, Event::Sent(position)));
     }
-    events.retain(|(_, node, _)| has_node(graph, *node));
+    events.retain(|(_, node, _)| graph.has_node(*node));
     events.sort_by_cached_key(|(time, ..)| *time);
     events
 }
@@ -257,7 +253,7 @@ fn inferred<'a>(graph: &Graph<'a>) -> Vec<Step<'a>> {
             continue;
         }
         let position = *open.get_or_insert_with(|| {
-            steps.push(Step { time, node: Some(node), ..Step::default() });
+            steps.push(Step::new(time, Some(node), Kind::Node));
             steps.len() - 1
         });
         let step = &mut steps[position];
@@ -274,33 +270,22 @@ fn inferred<'a>(graph: &Graph<'a>) -> Vec<Step<'a>> {
 }
 
 fn served_by(graph: &Graph<'_>, operation: &story::Operation) -> Option<NodeId> {
-    operation.node.as_ref()?.parse().ok().filter(|node| has_node(graph, *node))
+    operation.node.as_ref()?.parse().ok().filter(|node| graph.has_node(*node))
 }
 
 fn add_faults(graph: &mut Graph<'_>) {
     for (position, fault) in graph.faults.iter().enumerate() {
         let Some(time) = fault.applied else { continue };
-        graph.steps.push(Step { time, kind: Kind::Fault(position), ..Step::default() });
+        graph.steps.push(Step::new(time, None, Kind::Fault(position)));
         // The restart of a node has its own step.
-        let restarts = |outage: &chaos_property::Outage| {
-            outage.kind == OutageKind::Killed
-                && outage.to == fault.ended
-                && fault.victims.contains(&outage.node)
-        };
-        if let Some(time) =
-            fault.ended.filter(|end| *end > time && !graph.outages.iter().any(restarts))
-        {
-            graph.steps.push(Step { time, kind: Kind::FaultEnd(position), ..Step::default() });
+        let restarts = graph.kills(fault).next().is_some();
+        if let Some(time) = fault.ended.filter(|end| *end > time && !restarts) {
+            graph.steps.push(Step::new(time, None, Kind::FaultEnd(position)));
         }
     }
     for (node, record) in graph.node_ids().zip(&graph.run.execution.nodes) {
         if let Some(crash) = &record.crashed {
-            graph.steps.push(Step {
-                time: crash.time,
-                node: Some(node),
-                kind: Kind::Crash,
-                ..Step::default()
-            });
+            graph.steps.push(Step::new(crash.time, Some(node), Kind::Crash));
         }
     }
 }
@@ -323,15 +308,10 @@ fn add_clients(graph: &mut Graph<'_>) {
     for (position, Call { operation, .. }) in graph.calls.iter().enumerate() {
         let node = served_by(graph, operation);
         if requested[position].is_none_or(|time| time > operation.call + MILLISECOND) {
-            graph.steps.push(Step {
-                time: operation.call,
-                node,
-                kind: Kind::Call(position),
-                ..Step::default()
-            });
+            graph.steps.push(Step::new(operation.call, node, Kind::Call(position)));
         }
         if let (Some(time), None) = (operation.ret, responded[position]) {
-            graph.steps.push(Step { time, node, kind: Kind::Return(position), ..Step::default() });
+            graph.steps.push(Step::new(time, node, Kind::Return(position)));
         }
     }
 }
@@ -348,11 +328,11 @@ fn add_verdict(graph: &mut Graph<'_>) {
         );
     }
     for fact in &graph.violation.facts {
-        let (time, node) = (fact.time, fact.node.filter(|node| has_node(graph, *node)));
+        let (time, node) = (fact.time, fact.node.filter(|node| graph.has_node(*node)));
         let since = if node.is_some() { time.saturating_sub(window(graph)) } else { time };
         if known.range((node, since)..=(node, time)).next().is_none() {
             let kind = if node.is_some() { Kind::Node } else { Kind::Remark };
-            graph.steps.push(Step { time, node, kind, ..Step::default() });
+            graph.steps.push(Step::new(time, node, kind));
             known.insert((node, time));
         }
     }
