@@ -18,6 +18,18 @@ pub enum Outcome {
     Info,
 }
 
+impl Outcome {
+    /// As in a history. Also the class in the style sheet of reports.
+    #[doc(hidden)]
+    pub fn name(self) -> &'static str {
+        match self {
+            Outcome::Ok => "ok",
+            Outcome::Fail => "fail",
+            Outcome::Info => "info",
+        }
+    }
+}
+
 /// An invocation paired with its completion.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]

@@ -4,7 +4,7 @@ use super::counterexample::{Attempts, Source, drawn};
 use super::{Stage, page};
 use crate::record::Status;
 use crate::report::words;
-use chaos::story::{Operation, Outcome};
+use chaos::story::Operation;
 use chaos::text;
 use chaos_checker::Retold;
 use chaos_node::Nanos;
@@ -82,11 +82,7 @@ fn positioned(operation: &chaos_checker::Operation) -> Operation {
         key: operation.key.clone(),
         input: operation.input.clone(),
         output: operation.output.clone(),
-        outcome: match operation.outcome {
-            chaos_checker::Outcome::Ok => Outcome::Ok,
-            chaos_checker::Outcome::Fail => Outcome::Fail,
-            chaos_checker::Outcome::Info => Outcome::Info,
-        },
+        outcome: operation.outcome,
         call: Nanos(operation.invoke_index),
         ret: operation.complete_index.map(Nanos),
         node: None,

@@ -5,6 +5,8 @@ pub mod lost_update;
 pub mod machine;
 pub mod words;
 
+pub use chaos_checker::Outcome;
+
 use crate::check::{Outcome as Judged, Status, Violation, foremost};
 use chaos_checker::transactions::in_words;
 use chaos_checker::{Event, EventType, Value};
@@ -113,24 +115,6 @@ pub struct Operation {
     pub ret: Option<Nanos>,
     pub node: Option<String>,
     pub error: Option<String>,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Outcome {
-    Ok,
-    Fail,
-    Info,
-}
-
-impl Outcome {
-    /// Also the class in the style sheet.
-    pub fn name(self) -> &'static str {
-        match self {
-            Outcome::Ok => "ok",
-            Outcome::Fail => "fail",
-            Outcome::Info => "info",
-        }
-    }
 }
 
 /// The operations of a run, in the order of their calls.
