@@ -9,9 +9,7 @@ use super::repetition::only_boot;
 use super::vary::on_behalf_of;
 use super::{acceptance, jobs, known, terminal};
 use crate::check::control::{self, Refusal};
-use crate::check::{
-    NEVER_WRITTEN, Outcome, Property, PropertyExt, Status, Verdict, Violation, is_final,
-};
+use crate::check::{NEVER_WRITTEN, Property, PropertyExt, Status, Verdict, Violation, is_final};
 use crate::diagnostic::Diagnostic;
 use crate::facts::notes::Note;
 use crate::facts::probe::{Probe, Samples, Stage};
@@ -139,11 +137,7 @@ pub(super) fn awaited(case: &Case) -> Vec<Property> {
         !is_final(violation)
             && matches!(violation.property.stage(), Some(Stage::Reads | Stage::Drain))
     };
-    violations(case).filter(needs_service).map(|violation| violation.property).collect()
-}
-
-fn violations(case: &Case) -> impl Iterator<Item = &Violation> {
-    case.outcomes.iter().filter_map(Outcome::violation)
+    case.violations().filter(needs_service).map(|violation| violation.property).collect()
 }
 
 /// The operations of a run without its faults. It has no overtime, so it checks only what has no time limit.
@@ -214,7 +208,7 @@ fn old_data(case: &Case) -> impl Iterator<Item = (Property, Nanos)> {
     let (history, phases) = (&case.execution.history, case.execution.phases);
     // Expiry makes no value up.
     let may_be_loss = |violation: &&Violation| violation.flaw != NEVER_WRITTEN;
-    violations(case).filter(may_be_loss).filter_map(move |violation| {
+    case.violations().filter(may_be_loss).filter_map(move |violation| {
         let involved =
             Vec::from_iter(history.iter().filter(|event| violation.events.contains(&event.index)));
         // Evidence may have only the reads of a value, or only one read. That of repeated reads is their last round, and an
@@ -387,7 +381,7 @@ const NEW_VERSION: Excuse = Excuse {
             return Vec::new();
         }
         let needs_node = |it: &Property| *it == Property::NO_CRASH || it.is_timed();
-        violations(run).map(|violation| violation.property).filter(needs_node).collect()
+        run.violations().map(|violation| violation.property).filter(needs_node).collect()
     },
     control: Some(|run, _| {
         let mut plan = only_boot(&run.plan, Vec::new());

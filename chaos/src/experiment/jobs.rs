@@ -6,8 +6,8 @@
 
 use super::excuses::{Excuse, Explanation};
 use super::lab::Purpose;
+use super::repetition::only_boot;
 use crate::check::Property;
-use crate::check::control::without_faults;
 use crate::facts::Recorded;
 use crate::facts::notes::{ServiceKind, ServiceState};
 use crate::facts::probe::{Samples, Stage};
@@ -26,8 +26,7 @@ pub struct Watch {
 impl Watch {
     /// `first` is the first plan of the workload, so that the result does not depend on which run ends first.
     pub fn new(first: &Plan) -> Watch {
-        let (clients, checks, duration) = (Vec::new(), Vec::new(), Nanos::from_millis(100));
-        let mut plan = Plan { clients, checks, duration, ..without_faults(first) };
+        let mut plan = only_boot(first, Vec::new());
         plan.baseline.observe =
             first.target.server.as_ref().map_or(Nanos::ZERO, |server| server.patience);
         Watch { plan }

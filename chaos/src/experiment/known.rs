@@ -7,15 +7,14 @@
 use super::acceptance;
 use super::lab::{Lab, Purpose};
 use super::spent::Probe;
-use crate::check::{Outcome, Property, Status, is_final};
+use crate::check::{Property, Status, is_final};
 use crate::diagnostic::Diagnostic;
 use crate::facts::notes::Note;
 use crate::finding::{Case, Failure, Id};
 
 /// The violated properties that a longer wait might have satisfied.
 fn missed(case: &Case) -> Vec<Property> {
-    let violations = case.outcomes.iter().filter_map(Outcome::violation);
-    violations
+    case.violations()
         .filter(|violation| !is_final(violation))
         .map(|violation| violation.property)
         .collect()

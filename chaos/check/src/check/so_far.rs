@@ -2,7 +2,7 @@
 
 use super::evaluate;
 use super::timeliness::awaited_in;
-use super::{Property, PropertyExt, Trait, Violation, check, foremost};
+use super::{Outcome, Property, PropertyExt, Trait, Violation, check};
 use chaos_checker::Budget;
 use chaos_checker::transactions::Level;
 use chaos_node::Nanos;
@@ -34,7 +34,7 @@ pub fn final_violation(plan: &Plan, mut so_far: Recorded) -> Option<Property> {
     });
     let outcomes =
         check(&plan, &so_far, &Budget { configurations: CONFIGURATIONS, ..Budget::default() });
-    let mut violations = outcomes.chunks(1).filter_map(foremost);
+    let mut violations = outcomes.iter().filter_map(Outcome::violation);
     violations.find(|violation| is_final(violation)).map(|violation| violation.property)
 }
 

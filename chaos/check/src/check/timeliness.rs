@@ -143,15 +143,13 @@ pub(crate) fn judge(
     run: &RecordedRun<'_>,
     found: Verdict,
 ) -> Verdict {
-    let check = Check::of(property);
-    let verdict = match doubt(property, plan, run, &found) {
-        Some(reason) => return Verdict::Unknown(reason.to_string()),
-        None => found,
-    };
-    if plan.has_deadline() && check.stage == Some(Stage::Drain) {
-        return with_drain_deadline(verdict, plan, run.execution);
+    if let Some(reason) = doubt(property, plan, run, &found) {
+        return Verdict::Unknown(reason.to_string());
     }
-    verdict
+    if plan.has_deadline() && Check::of(property).stage == Some(Stage::Drain) {
+        return with_drain_deadline(found, plan, run.execution);
+    }
+    found
 }
 
 fn doubt<'a>(

@@ -2,7 +2,7 @@
 
 use super::needs::{Classifier, Needs};
 use super::{Failure, Id, Signature, failures};
-use crate::check::{Outcome, Property, Status, Verdict, check};
+use crate::check::{Outcome, Property, Status, Verdict, Violation, check};
 use chaos_checker::Budget;
 use chaos_plan::facts::Recorded;
 use chaos_plan::plan::Plan;
@@ -46,6 +46,10 @@ impl Case {
 
     pub fn outcome(&self, property: Property) -> Option<&Outcome> {
         self.outcomes.iter().find(|outcome| outcome.property == property)
+    }
+
+    pub fn violations(&self) -> impl Iterator<Item = &Violation> {
+        self.outcomes.iter().filter_map(Outcome::violation)
     }
 
     pub fn violates(&self, property: Property) -> bool {
