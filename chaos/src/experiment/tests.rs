@@ -334,12 +334,8 @@ fn a_refusal_is_blamed_on_the_faults_only_if_its_control_passes() {
         if condition {
             after[0].outcome = Outcome::Refused { status: Some(422), reason: "full".to_owned() };
         }
-        let (stage, unfinished) = (Stage::Operations, [].into());
-        execution.record(
-            time,
-            NodeId(1),
-            Samples { stage, began: time, settled: time, before, after, unfinished, writes: 0 },
-        );
+        let samples = Samples { before, after, ..Samples::new(Stage::Operations, time, time) };
+        execution.record(time, NodeId(1), samples);
         execution
     }
     let table: [(Program, &str, Status); 4] = [
@@ -372,9 +368,8 @@ fn lost_concurrency_is_blamed_only_if_its_control_keeps_it() {
         let result = if condition { Err("busy".to_owned()) } else { Ok(()) };
         let [before, after] = [Ok(()), result]
             .map(|result| vec![Sample::new(Probe::Concurrent(8), NodeId(1), result)]);
-        let (time, stage, unfinished) = (execution.phases.end, Stage::Operations, [].into());
-        let samples =
-            Samples { stage, began: time, settled: time, before, after, unfinished, writes: 0 };
+        let time = execution.phases.end;
+        let samples = Samples { before, after, ..Samples::new(Stage::Operations, time, time) };
         execution.record(time, NodeId(1), samples);
         execution
     }

@@ -29,14 +29,7 @@ fn plan(has_deadline: bool) -> Plan {
 }
 
 fn execute(plan: &Plan, limits: Limits, services: Services<'_>) -> Recorded {
-    let booted = Booted {
-        sessions: plan.sessions(),
-        limits,
-        profile: KEY_VALUE,
-        can: &|_| true,
-        deduplicates: false,
-        has_slow_reads: true,
-    };
+    let booted = Booted { limits, ..Booted::for_test(plan, KEY_VALUE) };
     let (mut driver, mut recorded) = (Driver::new(plan, &booted), Recorded::default());
     let (mut now, mut jumped, mut has_ended) = (Nanos::ZERO, Nanos::ZERO, false);
     driver.start(now);

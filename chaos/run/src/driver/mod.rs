@@ -169,6 +169,21 @@ pub struct Booted<'a> {
     pub has_slow_reads: bool,
 }
 
+#[cfg(test)]
+impl Booted<'_> {
+    /// A server that supports all faults and all operations.
+    fn for_test(plan: &Plan, profile: Profile) -> Booted<'static> {
+        Booted {
+            sessions: plan.sessions(),
+            limits: chaos_plan::faults::no_limits,
+            profile,
+            can: &|_| true,
+            deduplicates: false,
+            has_slow_reads: true,
+        }
+    }
+}
+
 /// The state of a run.
 pub struct Driver<'a> {
     /// Perhaps only its head.
@@ -572,18 +587,11 @@ mod tests {
     use super::*;
     use chaos_node::{Role, Value};
     use chaos_plan::facts::notes::Note;
-    use chaos_plan::faults::{NodeSpec, no_limits};
+    use chaos_plan::faults::NodeSpec;
     use chaos_plan::testing::plan;
 
     fn started(plan: &Plan, now: Nanos) -> Driver<'_> {
-        let booted = Booted {
-            sessions: plan.sessions(),
-            limits: no_limits,
-            profile: chaos_node::KEY_VALUE,
-            can: &|_| true,
-            deduplicates: true,
-            has_slow_reads: true,
-        };
+        let booted = Booted { deduplicates: true, ..Booted::for_test(plan, chaos_node::KEY_VALUE) };
         let mut driver = Driver::new(plan, &booted);
         driver.start(now);
         driver

@@ -29,14 +29,7 @@ fn plan(profile: Profile, write: &str, property: Property) -> Plan {
 
 /// The flaw, or `Valid`.
 fn verdict(plan: &Plan, profile: Profile, mut server: impl FnMut(Call) -> Reply) -> String {
-    let booted = Booted {
-        sessions: plan.sessions(),
-        limits: chaos_plan::faults::no_limits,
-        profile,
-        can: &|_| true,
-        deduplicates: false,
-        has_slow_reads: true,
-    };
+    let booted = Booted::for_test(plan, profile);
     let (mut driver, mut now) = (Driver::new(plan, &booted), Nanos::ZERO);
     let (mut agenda, mut recorded) = (Vec::new(), Recorded::default());
     driver.record_baseline(now);

@@ -6,7 +6,7 @@ use chaos_checker::Budget;
 use chaos_client::Attempt;
 use chaos_node::{COUNTER, KEY_VALUE, Nanos, NodeId, Reply, Rng, Value};
 use chaos_plan::facts::{Facts, Recorded};
-use chaos_plan::faults::{NodeSpec, no_limits};
+use chaos_plan::faults::NodeSpec;
 use chaos_plan::plan::{Baseline, Overtime, Plan};
 use chaos_property::{Execution, Traced};
 use std::collections::BTreeMap;
@@ -30,14 +30,7 @@ fn plan() -> Plan {
 
 /// The key `y` has a value from the start.
 fn execute(plan: &Plan, quirk: Quirk<'_>) -> Recorded {
-    let booted = Booted {
-        sessions: plan.sessions(),
-        limits: no_limits,
-        profile: if plan.model == "counter" { COUNTER } else { KEY_VALUE },
-        can: &|_| true,
-        deduplicates: false,
-        has_slow_reads: true,
-    };
+    let booted = Booted::for_test(plan, if plan.model == "counter" { COUNTER } else { KEY_VALUE });
     let (mut driver, mut now, mut trace) = (Driver::new(plan, &booted), Nanos::ZERO, Vec::new());
     let mut store = BTreeMap::from([(Value::from("y"), Value::from("seeded"))]);
     let mut facts = Facts::default();
