@@ -10,8 +10,9 @@ use chaos_node::{Nanos, NodeId, Op, Reply, Rng, Value};
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub(super) enum Api {
+    #[default]
     Kv,
     Set,
     Submit,
@@ -34,7 +35,7 @@ pub(super) enum Defect {
 }
 
 /// All times are in seconds.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Default, Serialize)]
 pub(super) struct Traits {
     pub api: Api,
     pub nodes: u16,
@@ -122,6 +123,7 @@ struct Node {
     hangs: bool,
 }
 
+#[derive(Default)]
 pub(super) struct Service {
     traits: Traits,
     nodes: BTreeMap<NodeId, Node>,
@@ -158,33 +160,18 @@ pub(super) struct Service {
 const REQUEST: Nanos = Nanos(2_500_000);
 const BURST: Nanos = Nanos(100 * REQUEST.0);
 
+fn is_read(op: &Op) -> bool {
+    ["get", "read", "confirm"].contains(&op.f.as_str())
+}
+
 impl Service {
     pub(super) fn new(traits: &Traits) -> Service {
-        let (data, saved, lost, old, last_job, leased_job) = Default::default();
-        let [next_save, date_offset, leased_until, banned_until] = [Nanos::ZERO; 4];
         Service {
             traits: traits.clone(),
             nodes: (1..=traits.nodes).map(|node| (NodeId(node), Node::default())).collect(),
-            data,
-            saved,
-            next_save,
             is_saving: true,
-            lost,
-            old,
-            date_offset,
-            leased_until,
-            last_job,
-            leased_job,
             tokens: (BURST, Nanos::ZERO),
-            banned_until,
-            requests: 0,
-            writes: 0,
-            accepted: 0,
-            has_restarted: false,
-            shows_loss: false,
-            has_shown_loss: false,
-            was_repaired: false,
-            hung_at: None,
+            ..Service::default()
         }
     }
 
@@ -297,7 +284,7 @@ impl Service {
             return Err(429);
         } else if now < self.nodes[&node].backs_off_until {
             return Err(500);
-        } else if ["get", "read", "confirm"].contains(&op.f.as_str()) {
+        } else if is_read(op) {
             return Ok(self.read(date, op));
         }
         self.writes += 1;
@@ -384,9 +371,7 @@ impl Model for Service {
         let attempt = match result {
             _ if self.nodes[&node].hangs => return None,
             Ok(value) => Attempt::Answered(Reply::Ok(value)),
-            Err(429 | 507) if !["get", "read", "confirm"].contains(&op.f.as_str()) => {
-                Attempt::Refused(reason)
-            }
+            Err(429 | 507) if !is_read(op) => Attempt::Refused(reason),
             Err(421 | 429) => Attempt::Declined(reason),
             Err(_) => Attempt::Unexplained(reason),
         };
