@@ -159,7 +159,7 @@ fn targets_that_cannot_be_simulated_need_linux() {
 #[test]
 fn the_saved_plan_of_a_server_needs_linux() {
     let home = Home::like(SAVED);
-    let text = fs::read_to_string(home.path().join("run/plan.json")).unwrap();
+    let text = home.read("run/plan.json");
     let mut plan: serde_json::Value = serde_json::from_str(&text).unwrap();
     plan["target"]["server"] = serde_json::json!({ "run": "./server", "client": "redis", "api": "kv", "patience": 10_000_000_000_u64 });
     home.write("server.json", &plan.to_string());

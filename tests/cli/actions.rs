@@ -1,7 +1,6 @@
 //! Operators' actions in the search.
 
 use crate::cli_support::{Ended, Home};
-use std::fs;
 
 fn campaign(flaw: &str, more: &str, keys: &str, runs: &str) -> Ended {
     let rule = if keys.contains("operations") { ", compact: compact" } else { "" };
@@ -70,7 +69,7 @@ fn a_new_version_is_blamed_for_a_crash_only_if_it_can_boot() {
 #[test(slow, needs(Kernel, Python, Program("etcd"), Program("etcdctl")))]
 fn each_action_of_the_guide_takes_effect() {
     let home = Home::like("examples/operators");
-    let whole = fs::read_to_string(home.path().join("etcd.yaml")).unwrap();
+    let whole = home.read("etcd.yaml");
     let (target, faults) = whole.split_once("default_faults: basic\nfaults:\n").unwrap();
     let step = |line: &str| {
         let fault = line.trim_start_matches("  - ").replace(", every: 10s", "");

@@ -37,7 +37,7 @@ fn sdk(command: &str, file: &str, missed: &[&str]) {
             .uncached(&format!("test -n 1 --keep --format json --seed {seed} -- {command}"), &[]);
         let log =
             format!("{}/runs/{seed}/nodes/n1/stderr.log", ended.json()["out"].as_str().unwrap());
-        fs::read_to_string(home.path().join(log)).unwrap()
+        home.read(log)
     };
     let first = random(1);
     assert!(first.starts_with("random ") && first == random(1) && first != random(2), "{first}");

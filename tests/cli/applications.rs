@@ -36,7 +36,7 @@ fn data_from_before_the_run_is_valid_and_must_stay() {
 fn writes_must_work_again() {
     let (home, ended) = run("read-only", RESTART);
     let ended = ended.code(1);
-    let page = fs::read_to_string(home.campaign("reports").join("runs/1/report.html")).unwrap();
+    let page = home.run_file("reports", "report.html");
     assert!(page.contains("POST /orders 1001 → 201"));
     assert!(ended.words().contains("`add` succeeded at n1 before the faults"), "{ended}");
     assert!(ended.words().contains("channel closed"), "{ended}");

@@ -1,6 +1,6 @@
 //! Rules for line protocols and commands, and rules that read bodies. The runs are exact.
 
-use crate::cli_support::{Ended, Home, repository};
+use crate::cli_support::{Ended, Home, repository, says};
 use std::fs;
 
 const CALM: &str = "duration: 1s\nrate: 30/s\nfaults: []";
@@ -25,10 +25,6 @@ fn lines(edits: &[(&str, &str)]) -> Ended {
     home.write("lines.py", &read("lines.py"));
     home.write("cli.sh", CLI);
     run(&home)
-}
-
-fn says(ended: &Ended, text: &str) {
-    assert!(ended.words().contains(text), "{text}: {ended}");
 }
 
 fn is_clean(ended: Ended) {

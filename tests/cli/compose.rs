@@ -84,8 +84,7 @@ impl Project {
     }
 
     fn log(&self, node: u16) -> String {
-        let path = self.home.campaign("reports").join(format!("runs/1/nodes/n{node}/stderr.log"));
-        fs::read_to_string(path).unwrap()
+        self.home.run_file("reports", &format!("nodes/n{node}/stderr.log"))
     }
 }
 
@@ -161,7 +160,7 @@ fn behaves_as_in_docker(project: &Project, flags: &str) {
         assert!(app.contains(line), "{app}");
     }
     assert_eq!(fs::read_to_string(file).unwrap(), "original");
-    let plan = fs::read_to_string(home.campaign("reports").join("runs/1/plan.json")).unwrap();
+    let plan = home.run_file("reports", "plan.json");
     assert!(!plan.contains("hunter2") && !plan.contains("dotenv"), "{plan}");
 }
 
@@ -458,8 +457,7 @@ fn containers_get_their_stop_signal_dns_faults_and_commands() {
   - dns: { victims: [polite], kinds: [fail], every: 500ms }
   - command: { victims: [deaf], run: 'test $HOSTNAME = deaf', every: 500ms }";
     project.run(faults, "--exact").code(0);
-    let faults =
-        fs::read_to_string(project.home.campaign("reports").join("runs/1/faults.jsonl")).unwrap();
+    let faults = project.home.run_file("reports", "faults.jsonl");
     for effect in [
         "(exit status: 7)",
         "deaf was killed after its grace period of 200ms",

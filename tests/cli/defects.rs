@@ -7,7 +7,7 @@ mod limits;
 mod proxy;
 mod rules;
 
-use crate::cli_support::{Ended, Home};
+use crate::cli_support::{Ended, Home, says};
 
 const TCP: &str =
     "{ tcp: { get: '${key}', put: '${key} ${value}' }, missing: missing, redirect: elsewhere }";
@@ -44,11 +44,6 @@ fn server(program: &str, client: &str, keys: &str) -> String {
     format!(
         "target:\n  run: exec /usr/bin/python3 -S {program}\n  client: {client}\n  patience: 60s\n{keys}"
     )
-}
-
-#[track_caller]
-fn says(ended: &Ended, text: &str) {
-    assert!(ended.words().contains(text), "{text}: {ended}");
 }
 
 #[test(slow, needs(Kernel, Namespaces, Python))]

@@ -1,6 +1,6 @@
 //! Bugs that need many bytes, nodes that start apart, or a name that vanishes; and the cost of a known finding.
 
-use crate::cli_support::{Ended, Home};
+use crate::cli_support::{Ended, Home, says};
 use serde_json::Value;
 
 const STORE: &str = "client: { tcp: { get: '${key}', put: '${key} ${value}' }, missing: none }";
@@ -15,10 +15,6 @@ fn run(workload: &str, flags: &str) -> (Home, Ended) {
 
 fn node(arguments: &str) -> String {
     format!("run: exec /usr/bin/python3 -S node.py {arguments}")
-}
-
-fn says(ended: &Ended, text: &str) {
-    assert!(ended.words().contains(text), "{ended}");
 }
 
 #[test(slow, needs(Kernel, Python))]

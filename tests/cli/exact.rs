@@ -156,7 +156,7 @@ fn a_long_log_says_that_its_beginning_is_left_out() {
 
 fn log_of_a_run(home: &Home) -> String {
     home.chaos(&["run", "w.yaml", "--exact", "--seed", "1", "--keep", "--out", "out"]).code(0);
-    fs::read_to_string(home.campaign("out").join("runs/1/nodes/n1/stderr.log")).expect("a log")
+    home.run_file("out", "nodes/n1/stderr.log")
 }
 
 /// One Redis, which needs room on its disk to start.

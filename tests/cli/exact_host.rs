@@ -56,8 +56,7 @@ fn an_ordinary_user_gets_the_same_run_with_few_files_and_dockers_seccomp_rule() 
             command.uid(NOBODY).gid(NOBODY);
         }
         Ended::from(command.output().unwrap()).code(0);
-        let read =
-            |name| fs::read_to_string(out.campaign("out").join("runs/1").join(name)).unwrap();
+        let read = |name| out.run_file("out", name);
         assert!(read("verdict.json").contains("\"alike\""));
         let log = read("nodes/n1/stderr.log");
         fs::remove_dir_all(out.path().join("out")).unwrap();

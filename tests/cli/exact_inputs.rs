@@ -43,12 +43,8 @@ fn saved(home: &Home, out: &str) -> PathBuf {
     home.campaign(out).join("runs/1")
 }
 
-fn read(home: &Home, out: &str, file: &str) -> String {
-    fs::read_to_string(saved(home, out).join(file)).unwrap()
-}
-
 fn log(home: &Home) -> String {
-    read(home, "out", "nodes/n1/stderr.log")
+    home.run_file("out", "nodes/n1/stderr.log")
 }
 
 #[test(slow, needs(Kernel, Program("redis-server")))]
@@ -92,7 +88,7 @@ fn a_command_may_name_a_program_in_tmp_and_a_hidden_file_is_explained() {
 fn a_replay_uses_the_saved_path_and_secrets_are_saved_by_name() {
     let home = calm(REDIS, "env: [TOKEN]");
     with_path(&home, &own_path(), &RUN).code(0);
-    let verdict = read(&home, "out", "verdict.json");
+    let verdict = home.run_file("out", "verdict.json");
     let environment = &serde_json::from_str::<Value>(&verdict).unwrap()["environment"];
     assert_eq!(environment["variables"], serde_json::json!(["TOKEN"]));
     let mut search = Command::new("grep");
@@ -107,7 +103,7 @@ fn a_replay_uses_the_saved_path_and_secrets_are_saved_by_name() {
     let replay = with_path(&home, &path, &["replay", run, "--out", "again"]).code(0);
     assert!(replay.err.contains("using the PATH of the saved run"), "{replay}");
     assert!(!replay.err.contains("may differ"), "{replay}");
-    assert_eq!(read(&home, "out", "history.jsonl"), read(&home, "again", "history.jsonl"));
+    assert_eq!(home.run_file("out", "history.jsonl"), home.run_file("again", "history.jsonl"));
     let shrink = with_path(&home, &path, &["shrink", run]).code(64);
     assert!(shrink.err.contains("using the PATH of the saved run"), "{shrink}");
     with_path(&home, &path, &["replay", &format!("{run}/plan.json"), "--exact"]).code(2);
@@ -119,7 +115,7 @@ fn a_replay_from_another_directory_is_the_same() {
     home.chaos(&RUN).code(0);
     let mut replay = home.command(&["replay", saved(&home, "out").to_str().unwrap(), "--out"]);
     Ended::from(replay.arg(home.path().join("again")).current_dir("/").output().unwrap()).code(0);
-    assert_eq!(read(&home, "out", "history.jsonl"), read(&home, "again", "history.jsonl"));
+    assert_eq!(home.run_file("out", "history.jsonl"), home.run_file("again", "history.jsonl"));
 }
 
 /// Saved regressions are seeds, and depend on this.
@@ -129,7 +125,7 @@ fn an_empty_directory_in_path_does_not_change_a_seed() {
     home.chaos(&RUN).code(0);
     let path = format!("{}:/no/such/directory:{}", empty.path().display(), own_path());
     with_path(&home, &path, &[&RUN[..8], &["again"]].concat()).code(0);
-    assert_eq!(read(&home, "out", "history.jsonl"), read(&home, "again", "history.jsonl"));
+    assert_eq!(home.run_file("out", "history.jsonl"), home.run_file("again", "history.jsonl"));
 }
 
 #[test(slow, needs(Kernel, Program("redis-server")))]
@@ -141,7 +137,7 @@ fn a_replay_names_the_script_that_changed() {
     home.write("start.sh", &format!("echo >scratch; exec {REDIS}"));
     home.write("unused.sh", "");
     let failed = home.chaos(&RUN).code(1);
-    let verdict: Value = serde_json::from_str(&read(&home, "out", "verdict.json")).unwrap();
+    let verdict: Value = serde_json::from_str(&home.run_file("out", "verdict.json")).unwrap();
     let files = verdict["exact"]["programs"].as_array().unwrap();
     let has = |name: &str| files.iter().any(|file| file["path"].as_str().unwrap().contains(name));
     assert!(has("/redis-server") && has("/libc.so") && has("/start.sh"), "{files:?}");

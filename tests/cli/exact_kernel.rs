@@ -3,7 +3,6 @@
 use crate::cli_support::Home;
 use serde_json::Value;
 use std::collections::BTreeSet;
-use std::fs;
 
 /// n1 sends `COUNT` numbered datagrams to n2, one every `PAUSE` seconds, and n2 prints the number and the delay of each.
 /// Nothing else passes between them.
@@ -32,7 +31,7 @@ fn datagrams(count: u64, pause: f64, duration: &str, network: &str) -> (Vec<u64>
     home.write("datagrams.py", &format!("COUNT, PAUSE = {count}, {pause}{DATAGRAMS}"));
     let args = ["run", "w.yaml", "--exact", "--seed", "1", "-n", "1", "--keep", "--out", "out"];
     home.chaos(&args).code(0);
-    let read = |name| fs::read_to_string(home.campaign("out").join("runs/1").join(name)).unwrap();
+    let read = |name| home.run_file("out", name);
     let log = read("nodes/n2/stderr.log");
     let lines = log.lines().filter_map(|line| line.strip_prefix("got ")?.split_once(' '));
     let number = |text: &str| text.parse::<u64>().unwrap();

@@ -50,7 +50,7 @@ fn exported_histories_keep_their_verdict() {
             assert!(again.out.contains(sentence.unwrap_or_default()), "{again}{original}");
         }
     }
-    let edn = fs::read_to_string(home.path().join("bad.jepsen")).expect("the export");
+    let edn = home.read("bad.jepsen");
     let first = r#"{:type :invoke, :f :put, :value ["k3" "\"1\\8\n\t\u001b\u2028}, :type é"], :process 0, :time 216947392, :index 0}"#;
     assert_eq!(edn.lines().next(), Some(first));
     // Knossos takes the value of a write from its completion.
@@ -60,7 +60,7 @@ fn exported_histories_keep_their_verdict() {
 #[test]
 fn perfetto_gets_slices_that_nest_and_arrows_with_two_ends() {
     let home = home();
-    let verdict = fs::read_to_string(home.path().join("bad/verdict.json")).expect("the verdict");
+    let verdict = home.read("bad/verdict.json");
     let verdict: Value = serde_json::from_str(&verdict).expect("JSON");
     let blamed = &verdict["outcomes"][0]["verdict"]["invalid"]["summary"];
     let blamed = format!("linearizable: {}", blamed.as_str().expect("a violation"));
@@ -126,8 +126,7 @@ fn shiviz_gets_sound_vector_clocks() {
             assert!(clock.contains_key(sender), "{head}\n{event}");
         }
     }
-    let messages =
-        fs::read_to_string(home.path().join("bad/messages.jsonl")).expect("the messages");
+    let messages = home.read("bad/messages.jsonl");
     let messages = messages.lines().map(|line| serde_json::from_str::<Value>(line).expect("JSON"));
     let heard = messages.filter(|message| message["unheard"] != true);
     let arrived =

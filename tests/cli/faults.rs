@@ -23,7 +23,7 @@ fn application(flaws: &str, fault: &str) -> Home {
 
 /// A run in real time whose time bound no busy machine exceeds.
 fn run_in_real_time(home: &Home) -> Ended {
-    let text = fs::read_to_string(home.path().join("w.yaml")).unwrap();
+    let text = home.read("w.yaml");
     home.write("w.yaml", &text.replace("1500ms", "4s\nrecovery: 5m"));
     run(home, "").code(0)
 }
@@ -62,7 +62,7 @@ fn writes_during_a_shutdown_are_lost() {
 #[test(slow, needs(Kernel, Python))]
 fn a_wrapper_that_exits_at_once_leaves_the_server_its_grace_period() {
     let home = application("", "terminate: { victims: [n2] }");
-    let text = fs::read_to_string(home.path().join("w.yaml")).unwrap();
+    let text = home.read("w.yaml");
     home.write(
         "w.yaml",
         &text.replace(
@@ -77,10 +77,7 @@ fn a_wrapper_that_exits_at_once_leaves_the_server_its_grace_period() {
 #[test(slow, needs(Kernel, Python))]
 fn the_time_to_recover_begins_after_the_grace_period() {
     let home = application("deaf", "terminate: { victims: [n2], grace: 5s }");
-    home.write(
-        "w.yaml",
-        &(fs::read_to_string(home.path().join("w.yaml")).unwrap() + "checks: [no-crash, recovery]"),
-    );
+    home.write("w.yaml", &(home.read("w.yaml") + "checks: [no-crash, recovery]"));
     run(&home, "--exact").code(0);
     assert!(saved(&home, "faults.jsonl").contains("n2 was killed after its grace period of 5s"));
 }

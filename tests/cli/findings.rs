@@ -118,7 +118,7 @@ fn all_reports_agree_on_what_is_accepted() {
         ended.out.contains("the accepted finding `recovery/did-not-serve` did not occur"),
         "{ended}"
     );
-    let junit = fs::read_to_string(home.path().join("all.xml")).unwrap();
+    let junit = home.read("all.xml");
     assert!(junit.contains("<skipped") && !junit.contains("<failure"), "{junit}");
     let page = fs::read_to_string(home.campaign("accepted").join("index.html")).unwrap();
     assert!(page.contains("0 new, 1 accepted, 0 fixed") && page.contains("&lt;b&gt;known"));
@@ -268,7 +268,7 @@ fn a_livelock_that_happens_once_is_violated_and_saved() {
     let home = store("stuck", "recovery: 1s\ntimeouts: { attempt: 1s, operation: 5s }");
     let ended = run(&home, "--seed 1").code(1);
     assert!(ids(&ended, "new")[0].starts_with("recovery/"), "{ended}");
-    let trials = fs::read_to_string(home.campaign("reports").join("runs/1/trials.jsonl")).unwrap();
+    let trials = home.run_file("reports", "trials.jsonl");
     assert!(trials.contains(r#"{"purpose":"control","#), "{trials}");
 }
 

@@ -424,14 +424,14 @@ fn a_report_draws_the_counterexample_or_says_that_there_is_none() {
     for (last, code, is_drawn) in [(1, 1, true), (2, 0, false)] {
         home.write("h.jsonl", &two_writes(last).replace("\"x\"", "\"<img>\""));
         home.chaos(&["check", "h.jsonl", "--html", "h.html"]).code(code);
-        let page = std::fs::read_to_string(home.path().join("h.html")).unwrap();
+        let page = home.read("h.html");
         assert_eq!(page.contains("id=\"counterexample\""), is_drawn, "{page}");
         assert_eq!(page.contains("get &lt;img&gt; → 1"), is_drawn, "{page}");
         assert!(!page.contains("<img>"), "{page}");
     }
     home.write("h.jsonl", &two_writes(1).replace(":2,\"type", ":1,\"type").replace(":3,", ":1,"));
     home.chaos(&["check", "h.jsonl", "--consistency", "causal", "--html", "h.html"]).code(1);
-    let page = std::fs::read_to_string(home.path().join("h.html")).unwrap();
+    let page = home.read("h.html");
     assert!(page.contains("<code>get x → 1</code>"), "the read is among the operations: {page}");
     let ended = home.chaos(&["check", "h.jsonl", "h.jsonl", "--html", "h.html"]).code(64);
     assert!(ended.err.contains("--html"), "{ended}");

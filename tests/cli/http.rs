@@ -30,16 +30,13 @@ fn is_valid(habit: &str, client: &str, nodes: u16, text: &str) {
         "checks: [linearizable, invariants]\ninvariants: [{ name: copy, check: 'cat >history' }]";
     edit(&home, "checks: [linearizable]", keys);
     run(&home, &[]).code(0);
-    let history = fs::read_to_string(home.path().join("history")).unwrap();
+    let history = home.read("history");
     let wrote = history.lines().any(|line| line.contains(r#""ok""#) && line.contains(r#""put""#));
     assert!(wrote && history.contains(text), "{habit}: {history}");
 }
 
 fn edit(home: &Home, from: &str, to: &str) {
-    home.write(
-        "w.yaml",
-        &fs::read_to_string(home.path().join("w.yaml")).unwrap().replace(from, to),
-    );
+    home.write("w.yaml", &home.read("w.yaml").replace(from, to));
 }
 
 fn is_violated(habit: &str, client: &str) {

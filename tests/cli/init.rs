@@ -15,7 +15,7 @@ fn project(files: &[(&str, &str)]) -> Home {
 }
 
 fn text(home: &Home) -> String {
-    fs::read_to_string(home.path().join("workload.yaml")).unwrap()
+    home.read("workload.yaml")
 }
 
 fn workload(home: &Home) -> Value {

@@ -1,7 +1,6 @@
 //! Invariants of the workload, and clients that retry.
 
 use crate::cli_support::Home;
-use std::fs;
 
 const FIXED: [&str; 4] = ["--", "python3", "store.py", "fixed"];
 
@@ -16,7 +15,7 @@ fn a_check_program_and_a_pattern_each_find_the_overselling() {
     let checked = home.uncached(line, &[]).code(1);
     assert!(checked.words().contains("\"no overselling\" does not hold: 2"), "{checked}");
     home.uncached("run stock.yaml --exact --seed 1", &FIXED).code(0);
-    let workload = fs::read_to_string(home.path().join("stock.yaml")).unwrap();
+    let workload = home.read("stock.yaml");
     home.write("stock.yaml", &workload.replace("./not_oversold.py", "'true'"));
     let logged = home.uncached(line, &[]).code(1);
     assert!(
@@ -28,7 +27,7 @@ fn a_check_program_and_a_pattern_each_find_the_overselling() {
 #[test(slow, needs(Kernel, Python))]
 fn patterns_that_had_no_line_to_check_are_named() {
     let home = example();
-    let workload = fs::read_to_string(home.path().join("stock.yaml")).unwrap();
+    let workload = home.read("stock.yaml");
     let warnings = |run: &str| {
         home.write(
             "stock.yaml",
@@ -94,7 +93,7 @@ fn a_campaign_does_not_call_an_unfinished_shrink_minimal() {
 #[test(needs(Namespaces, Python))]
 fn a_pattern_sees_a_last_line_without_its_line_break() {
     let home = example();
-    let workload = fs::read_to_string(home.path().join("stock.yaml")).unwrap();
+    let workload = home.read("stock.yaml");
     let (target, _) = workload.split_once("\nnodes:").unwrap();
     let run = "run: printf BAD; python3 store.py fixed >/dev/null 2>&1";
     let keys =

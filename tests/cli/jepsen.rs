@@ -2,7 +2,6 @@
 
 use crate::cli_support::{Ended, Home};
 use serde_json::{Value, json};
-use std::fs;
 
 const RULES: &str = "{ tcp: { get: 'get ${key}', put: 'put ${key} ${value}' }, missing: none }";
 const CALM: &str = "nodes: 1\nclients: 1\nrate: 10/s\nfaults: []\n";
@@ -28,7 +27,7 @@ fn run_verbose(home: &Home) -> Ended {
 }
 
 fn saved(home: &Home, file: &str) -> String {
-    fs::read_to_string(home.campaign("reports").join("runs/1").join(file)).unwrap()
+    home.run_file("reports", file)
 }
 
 fn completions(home: &Home, kind: &str) -> Vec<Value> {
@@ -265,12 +264,11 @@ nodes: 2\nkeys: 1\nrate: 10/s\noperations: { add: 1 }\nfaults: []\nchecks: [same
 /// An example of the guide is valid, and violates a property after these edits of a file.
 fn example(name: &str, keys: &str, file: &str, edits: &[(&str, &str)], property: &str) {
     let home = Home::like("examples/jepsen");
-    let read = |file: &str| fs::read_to_string(home.path().join(file)).unwrap();
-    home.write("w.yaml", &(read(name) + keys));
+    home.write("w.yaml", &(home.read(name) + keys));
     run(&home).code(0);
     for (old, new) in edits {
-        assert!(read(file).contains(old), "{old}");
-        home.write(file, &read(file).replace(old, new));
+        assert!(home.read(file).contains(old), "{old}");
+        home.write(file, &home.read(file).replace(old, new));
     }
     let ended = run(&home).code(1);
     assert!(ended.words().contains(&format!("✗ {property}")), "{ended}");

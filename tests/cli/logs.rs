@@ -48,8 +48,7 @@ fn a_terminal_loses_and_changes_nothing_and_the_error_comes_last() {
         "target: { run: 'seq 30000; [ -t 2 ] || echo failed >&2', ready: never, leader: never, terminal: true }\nnodes: 1",
     );
     home.chaos(&["run", "w.yaml", "--seed=1", "--keep"]).code(2);
-    let log =
-        fs::read_to_string(home.campaign("reports").join("runs/1/nodes/n1/stderr.log")).unwrap();
+    let log = home.run_file("reports", "nodes/n1/stderr.log");
     let printed = (1..=30_000).map(|number| number.to_string()).chain(["failed".to_owned()]);
     assert!(log.split_terminator('\n').eq(printed));
 }

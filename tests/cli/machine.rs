@@ -64,8 +64,7 @@ fn a_deadlock_shows_where_each_thread_waits() {
 fn neither_a_busy_loop_nor_an_injected_delay_is_a_hang() {
     let home = compiled(THREADS);
     test(&home, "-n 1 --keep -- ./a busy").code(0);
-    let read =
-        |name| fs::read_to_string(home.campaign("reports").join("runs/1").join(name)).unwrap();
+    let read = |name| home.run_file("reports", name);
     assert!(read("plan.json").contains("\"slice\"") && read("verdict.json").contains("\"alike\""));
     // This seed has the slowest CPU.
     home.uncached("test --seed 21 --vary-first -n 1 --timeout 50ms --out slow -- ./a locked", &[])

@@ -108,7 +108,7 @@ fn a_search_goes_on_with_new_seeds() {
         search(&home, &["w.yaml", "--ledger", "l", "--", "--sim", "-n", "3", "--out", &out])
             .code(0);
     }
-    let ledger = fs::read_to_string(home.path().join("l")).expect("a ledger");
+    let ledger = home.read("l");
     assert!(ledger.contains(",4,3,0,0,") && ledger.contains(",7,3,0,0,"), "{ledger}");
 }
 

@@ -272,7 +272,7 @@ const PLANS: &[(&str, &str, &str)] = &[
 fn invalid_plans_are_reported() {
     let home = Home::with(CALM);
     home.chaos(&["run", "w.yaml", "--sim", "--keep", "--seed", "1", "--out", "out"]).code(0);
-    let good = fs::read_to_string(home.campaign("out").join("runs/1/plan.json")).expect("a plan");
+    let good = home.run_file("out", "plan.json");
     home.write("good.json", &good);
     home.chaos(&["replay", "good.json", "--sim"]).code(0);
     for (from, to, expected) in PLANS {

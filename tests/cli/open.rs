@@ -31,7 +31,7 @@ fn the_newest_page_is_opened_and_its_path_printed() {
     let open = |display: &str, code: &str| open_folder("reports", display, code);
     let printed = format!("{}\n", page.display());
     assert_eq!(open(":0", "0").code(0).out, printed);
-    assert_eq!(fs::read_to_string(home.path().join("opened")).expect("it was called"), printed);
+    assert_eq!(home.read("opened"), printed);
     assert!(open(":0", "3").code(69).err.contains("exit status: 3"));
     fs::remove_file(home.path().join("opened")).expect("it is there");
     let ended = open("", "0").code(69);

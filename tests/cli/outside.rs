@@ -3,10 +3,6 @@
 use crate::cli_support::Home;
 use std::fs;
 
-fn history(home: &Home) -> String {
-    fs::read_to_string(home.campaign("reports").join("runs/1/history.jsonl")).unwrap()
-}
-
 #[test(slow, needs(Kernel, Program("redis-server")))]
 fn a_redis_cluster_is_followed_through_moved_and_ask() {
     let target = "{ run: sh migrating.sh, client: redis, ready: joined, patience: 60s }";
@@ -14,7 +10,7 @@ fn a_redis_cluster_is_followed_through_moved_and_ask() {
         Home::with(&format!("target: {target}\nnodes: 3\nkeys: 5\nduration: 1s\nfaults: []"));
     home.write("migrating.sh", include_str!("outside/migrating.sh"));
     home.uncached("run w.yaml --exact --seed 1 --keep --deny-warnings", &[]).code(0);
-    let history = history(&home);
+    let history = home.run_file("reports", "history.jsonl");
     assert!(history.contains(r#""ok""#), "{history}");
     assert!(!history.contains(r#""info""#) && !history.contains(r#""fail""#), "{history}");
     let log = fs::read(home.campaign("reports").join("runs/1/nodes/n1/stderr.log")).unwrap();

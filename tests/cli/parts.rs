@@ -68,7 +68,7 @@ fn merged_shards_equal_the_whole_campaign() {
     let ended = home.chaos(&[&["merge", "--out", "some", "--junit", "j.xml"], &some[..]].concat());
     assert!(ended.err.contains("warning: 1 of 16 shards are missing: 1/16"), "{ended}");
     assert!(ended.out.contains(" of 64 runs"), "{ended}");
-    let junit = fs::read_to_string(home.path().join("j.xml")).unwrap();
+    let junit = home.read("j.xml");
     assert!(junit.contains(r#"<error message="1 of 16 shards are missing"#), "{junit}");
     let twice = home.chaos(&["merge", &all[0], &all[1], &all[0]]).code(64);
     assert!(twice.err.contains(": named twice"), "{twice}");

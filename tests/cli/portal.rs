@@ -36,7 +36,7 @@ fn says(ended: &Ended, words: &str) {
 fn clients_log_in_again_and_no_token_is_saved() {
     let home = home("expires", ORDERS, RESTART);
     run(&home, &["--keep"]).code(0);
-    let trace = fs::read_to_string(home.campaign("reports").join("runs/1/trace.jsonl")).unwrap();
+    let trace = home.run_file("reports", "trace.jsonl");
     assert!(trace.contains("401 log in") && !trace.contains("secret-"));
 }
 
@@ -151,7 +151,7 @@ fn a_cache_may_lag_if_the_workload_says_so_but_must_catch_up() {
     );
     let stuck = home("lags stuck", NOTES, &format!("consistency: eventual\n{RESTART}"));
     says(&run(&stuck, &[]).code(1), "✗ eventual");
-    let plan = fs::read_to_string(stuck.campaign("reports").join("runs/1/plan.json")).unwrap();
+    let plan = stuck.run_file("reports", "plan.json");
     assert!(plan.contains("k20"), "the keys do not move on");
 }
 
@@ -186,8 +186,7 @@ fn faults_begin_in_the_middle_of_a_slow_suite() {
     let ended = run(&home, &["--keep"]).code(2);
     says(&ended, "no test runner reported a test");
     says(&ended, "the suite made no connection");
-    let history =
-        fs::read_to_string(home.campaign("reports").join("runs/1/history.jsonl")).unwrap();
+    let history = home.run_file("reports", "history.jsonl");
     let time =
         |line| serde_json::from_str::<serde_json::Value>(line).unwrap()["time"].as_u64().unwrap();
     let [call, end] = history.lines().map(time).collect::<Vec<_>>()[..] else {
@@ -206,7 +205,7 @@ fn a_suite_must_pass_twice_without_faults() {
 fn init_reads_the_description_that_a_project_serves_and_tries_its_workload() {
     let home = home("", "", "");
     let ended = home.chaos(&["init", "--try", "--run", "exec /usr/bin/python3 -S portal.py"]);
-    let written = fs::read_to_string(home.path().join("workload.yaml")).unwrap();
+    let written = home.read("workload.yaml");
     assert!(
         written.contains("capture: { token: /access_token }") && written.contains("confirm:"),
         "{ended}"

@@ -66,7 +66,7 @@ fn saved_failures_come_back() {
 fn a_stored_measurement_verifies_a_fix() {
     for home in ["db2eda94", "8fa84cdb", "abeb2777", "b5b0cf49"].map(saved) {
         assert!(home.chaos(&["replay", "run", "--verify"]).code(1).out.contains("✗ not fixed"));
-        let workload = fs::read_to_string(home.path().join("small.yaml")).expect("a workload");
+        let workload = home.read("small.yaml");
         home.write("small.yaml", &workload.replace(", mutant: ack-before-sync", ""));
         let ended = home.chaos(&["run", "small.yaml", "--sim", "--seed", "1"]).code(0);
         assert!(ended.out.contains("✓ fixed"), "{ended}");

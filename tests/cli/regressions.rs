@@ -24,7 +24,7 @@ const KEEP: [&str; 8] =
     ["run", ".", "--sim", "--no-shrink", "--keep-regressions", "--seed", "1", "-n"];
 
 fn remembered(home: &Home) -> Vec<Value> {
-    let text = fs::read_to_string(home.path().join("regressions.jsonl")).expect("the file");
+    let text = home.read("regressions.jsonl");
     text.lines().map(|line| serde_json::from_str(line).expect("a line of JSON")).collect()
 }
 
@@ -107,7 +107,7 @@ fn shards_merge_and_resume_run_regressions_once() {
     };
     assert_eq!(sorted("whole"), sorted("merged"));
     assert_eq!(sorted("whole").len(), 8 + known);
-    let junit = fs::read_to_string(home.path().join("all.xml")).expect("JUnit");
+    let junit = home.read("all.xml");
     assert!(junit.contains("<failure"), "{junit}");
 
     // A resumed campaign keeps its regressions, although the file is gone.

@@ -56,8 +56,7 @@ fn on_localhost_a_partition_is_silent_and_a_dead_peer_refuses() {
         "steps: [wait: 1s, cut: { nodes: [n1] }, wait: 2s, heal, wait: 1s, kill: { nodes: [n2] }, wait: 1s, start: { nodes: [n2] }, wait: 1s]",
     );
     home.uncached("run w.yaml --exact --seed 1 --keep", &[]).code(0);
-    let log =
-        fs::read_to_string(home.campaign("reports").join("runs/1/nodes/n1/stderr.log")).unwrap();
+    let log = home.run_file("reports", "nodes/n1/stderr.log");
     let mut lines = log.lines();
     for wanted in ["echo 30000 127.0.0.1 9002", "imeout", "read 200000", "Refused", "read 200000"] {
         assert!(lines.any(|line| line.contains(wanted)), "{wanted}: {log}");

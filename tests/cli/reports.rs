@@ -27,8 +27,8 @@ fn all_reports_have_the_same_sentence_and_command() {
 
     let folder = home.campaign("reports").join(word("folder"));
     let page = fs::read_to_string(folder.join("report.html")).expect("a page");
-    let junit = fs::read_to_string(home.path().join("ci/junit.xml")).expect("JUnit XML");
-    let summary = fs::read_to_string(home.path().join("summary.md")).expect("a summary");
+    let junit = home.read("ci/junit.xml");
+    let summary = home.read("summary.md");
     let escaped = sentence.replace('"', "&quot;");
     for (name, text) in [("page", &page), ("JUnit", &junit), ("summary", &summary)] {
         assert!(text.contains(&escaped) && text.contains(&replay), "{name}\n{escaped}\n{text}");

@@ -151,10 +151,7 @@ FIXED = True
     for (is_fixed, code) in [(false, 1), (true, 0)] {
         let home = home(is_fixed);
         let edit = |name: &str, old: &str, new: &str| {
-            home.write(
-                name,
-                &fs::read_to_string(home.path().join(name)).unwrap().replace(old, new),
-            );
+            home.write(name, &home.read(name).replace(old, new));
         };
         edit("server.py", "server.listen()\n", &format!("server.listen(){JOINS}"));
         edit("w.yaml", "nodes: 1", "nodes: 2\nchecks: [no-crash, recovery]");

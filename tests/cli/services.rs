@@ -139,9 +139,7 @@ fn roles_start_in_order_and_only_allowed_faults_strike_them() {
         let ended =
             home.chaos(&["run", "w.yaml", "--seed", "1", "--keep", "--no-shrink", "--exact"]);
         assert!(ended.err.contains("under test: shop 1.2"), "{ended}");
-        let read = |file| {
-            fs::read_to_string(home.campaign("reports").join("runs/1").join(file)).expect(file)
-        };
+        let read = |file| home.run_file("reports", file);
         let (app, db) = (read("nodes/n1/stderr.log"), read("nodes/n2/stderr.log"));
         assert!(app.starts_with("db at 10.") && app.matches(", files: db").count() == 1, "{app}");
         assert!(!read("history.jsonl").contains("n2"), "clients talk to the first role");
@@ -154,7 +152,7 @@ fn a_new_project_gets_a_verdict_and_replays_from_another_folder() {
     let home = home();
     home.chaos(&["init", "--client", "notes"]).code(0);
     assert!(home.chaos(&["init"]).code(64).err.contains("exists already"));
-    let text = fs::read_to_string(home.path().join("workload.yaml")).expect("a workload");
+    let text = home.read("workload.yaml");
     home.write(
         "workload.yaml",
         &(text.replace("duration: 5s", "duration: 300ms") + "faults: []\n"),

@@ -62,7 +62,7 @@ fn an_automatic_campaign_ends_with_its_list_also_after_a_resume() {
 #[test(slow, needs(Kernel, Python))]
 fn the_number_of_writes_grows_until_a_store_loses_data() {
     let home = store("forgets", "max_value_size: 0B");
-    let workload = fs::read_to_string(home.path().join("w.yaml")).unwrap();
+    let workload = home.read("w.yaml");
     home.write("w.yaml", &workload.replace("rate: 10/s", ""));
     let short = run(&home, "-n 3").code(0);
     assert!(short.out.contains("note[amounts-tried]"), "{short}");

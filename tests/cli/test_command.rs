@@ -235,7 +235,7 @@ fn tests_get_the_variables_that_cargo_adds_and_no_run_saves_them() {
         home.uncached(&line, &[])
     };
     cargo("--keep --seed 1").code(0);
-    let plan = fs::read_to_string(home.campaign("reports").join("runs/1/plan.json")).unwrap();
+    let plan = home.run_file("reports", "plan.json");
     assert!(!plan.contains("hunter2"), "{plan}");
     cargo("--env DB=other").code(1);
 }
@@ -313,7 +313,7 @@ fn a_race_report_of_a_child_process_fails_its_test() {
     for report in ["WARNING: DATA RACE", "WARNING: ThreadSanitizer: data race (pid=7)"] {
         let failed = shell(&home, "--real-time --junit j.xml", &script(report)).code(1);
         assert!(failed.out.contains("✗ TestA failed in 2 of 2 runs"), "{failed}");
-        let junit = fs::read_to_string(home.path().join("j.xml")).unwrap();
+        let junit = home.read("j.xml");
         assert!(junit.contains(r#"<testcase name="tests: TestA""#), "{junit}");
     }
 }
@@ -324,7 +324,7 @@ fn a_profile_of_go_keeps_its_content() {
     home.write("cover.out", "mine");
     home.uncached("test -n 1 --real-time -- go test -run NoSuchTest -coverprofile cover.out", &[])
         .code(2);
-    assert_eq!(fs::read_to_string(home.path().join("cover.out")).unwrap(), "mine");
+    assert_eq!(home.read("cover.out"), "mine");
 }
 
 #[test(slow, needs(Kernel, PythonModule("pytest")))]

@@ -50,7 +50,7 @@ fn a_traceback_is_counted_and_its_log_is_kept() {
     let ended = run(&home, &["--format", "json"]).code(0);
     let report: Value = serde_json::from_str(&ended.out).unwrap();
     assert_eq!(report["logged_errors"], 1);
-    let log = fs::read_to_string(home.campaign("o").join("runs/1/nodes/n1/stderr.log")).unwrap();
+    let log = home.run_file("o", "nodes/n1/stderr.log");
     assert!(log.contains("KeyError: 'x'"), "{log}");
 }
 

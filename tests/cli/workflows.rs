@@ -129,7 +129,7 @@ fn the_action_installs_a_release_and_runs_a_campaign() {
         ];
         shell(&home, install, &env).code(0);
     }
-    let urls = fs::read_to_string(home.path().join("urls")).expect("the downloads");
+    let urls = home.read("urls");
     let releases = "https://github.com/o/chaos/releases";
     let paths =
         ["latest/download", "download/v1.2.3", concat!("download/v", env!("CARGO_PKG_VERSION"))];
@@ -140,7 +140,7 @@ fn the_action_installs_a_release_and_runs_a_campaign() {
 
 fn run_the_action(home: &Home, step: &str) {
     let path = std::env::var("PATH").unwrap_or_default();
-    let installed = fs::read_to_string(home.path().join("path")).expect("a path for later steps");
+    let installed = home.read("path");
     let installed = installed.lines().next().expect("a folder");
     let env = [
         ("PATH", &*format!("{installed}:{path}")),
@@ -182,7 +182,7 @@ fn a_cancelled_step_of_the_action_reports_its_runs() {
     });
     shell(&home, &format!("kill -INT {}", child.id()), &[]).code(0);
     Ended::from(child.wait_with_output().unwrap()).code(130);
-    let junit = fs::read_to_string(home.path().join("junit.xml")).unwrap();
+    let junit = home.read("junit.xml");
     assert!(junit.contains("linearizable") && junit.contains("was interrupted"), "{junit}");
 }
 

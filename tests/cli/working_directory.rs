@@ -2,7 +2,6 @@
 
 use crate::cli_support::{Ended, Home, names, program};
 use crate::diagnostics::codes;
-use std::fs;
 use std::os::unix::fs::chown;
 use std::os::unix::process::CommandExt;
 use std::process::Command;
@@ -37,17 +36,12 @@ fn home() -> Home {
     home
 }
 
-fn read(home: &Home, path: &str) -> String {
-    fs::read_to_string(home.path().join(path)).unwrap()
-}
-
 fn assert_private(home: &Home, ended: &Ended) {
-    assert_eq!(read(home, "mine"), "user\n");
+    assert_eq!(home.read("mine"), "user\n");
     assert!(home.path().join("old").exists() && !home.path().join("store/setup").exists());
     assert!(codes(ended).contains(&"note files-written".to_owned()), "{ended}");
     for run in ["runs/1", "runs/2"] {
-        let saved =
-            |path| fs::read_to_string(home.campaign("reports").join(run).join(path)).unwrap();
+        let saved = |path| home.read(home.campaign("reports").join(run).join(path));
         assert_eq!(saved("nodes/n1/stderr.log"), "user\nup\n");
         assert_eq!(saved("written/mine") + &saved("written/store/setup"), "node\nsetup\n");
         let list = saved("written.txt");
@@ -99,7 +93,7 @@ fn without_a_view_no_node_starts_and_the_advice_helps() {
         ["`--write-through`", "/get`"].iter().all(|text| refused.err.contains(text)),
         "{refused}"
     );
-    assert_eq!(read(&home, "mine"), "user\n");
+    assert_eq!(home.read("mine"), "user\n");
     with_mounts(&home, script, &["run", "w.yaml", "-n1", "--write-through"]).code(0);
-    assert_eq!(read(&home, "mine"), "node\n");
+    assert_eq!(home.read("mine"), "node\n");
 }

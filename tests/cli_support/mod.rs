@@ -62,6 +62,15 @@ impl Home {
         path
     }
 
+    #[track_caller]
+    pub(crate) fn read(&self, name: impl AsRef<Path>) -> String {
+        let path = self.path().join(name);
+        match fs::read_to_string(&path) {
+            Ok(text) => text,
+            Err(error) => panic!("{}: {error}", path.display()),
+        }
+    }
+
     /// The program with its arguments, not started yet.
     pub(crate) fn command(&self, args: &[&str]) -> Command {
         let mut command = Command::new(program());
@@ -111,6 +120,12 @@ impl Home {
         let all: Vec<PathBuf> = all.flatten().map(|entry| entry.path()).collect();
         assert_eq!(all.len(), 1, "one campaign: {all:?}");
         all[0].clone()
+    }
+
+    /// A file of that campaign's first run.
+    #[track_caller]
+    pub(crate) fn run_file(&self, out: &str, name: &str) -> String {
+        self.read(self.campaign(out).join("runs/1").join(name))
     }
 
     /// The lines of that campaign's `runs.jsonl`.
@@ -195,6 +210,12 @@ impl std::fmt::Display for Ended {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "{}\n--- stdout\n{}\n--- stderr\n{}", self.status, self.out, self.err)
     }
+}
+
+/// Asserts that the standard output has this text, wherever its lines wrap.
+#[track_caller]
+pub(crate) fn says(ended: &Ended, text: &str) {
+    assert!(ended.words().contains(text), "{text}: {ended}");
 }
 
 /// Waits until the condition holds.

@@ -39,7 +39,7 @@ impl Project {
     }
 
     fn faults(&self, flaw: &str) -> String {
-        fs::read_to_string(self.home.campaign(flaw).join("runs/1/faults.jsonl")).unwrap()
+        self.home.run_file(flaw, "faults.jsonl")
     }
 }
 

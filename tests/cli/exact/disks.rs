@@ -140,7 +140,7 @@ fn a_slow_disk_delays_all_kinds_of_sync_and_no_signal_interrupts_one() {
 #[test(needs(Namespaces, Program("cc")))]
 fn no_signal_interrupts_a_slow_sync_in_real_time() {
     let home = store("timer", &[SLOW]);
-    let text = fs::read_to_string(home.path().join("w.yaml")).unwrap();
+    let text = home.read("w.yaml");
     home.write(
         "w.yaml",
         &format!("{text}recovery: 5m\ntimeouts: {{ attempt: 1m, operation: 1m }}\n"),
@@ -170,7 +170,7 @@ fn a_replay_says_that_it_cannot_follow_a_disk_without_a_cache() {
 #[test(slow, needs(Kernel, Program("cc")))]
 fn a_node_may_take_some_seconds_to_exit_after_its_disk_failed() {
     let home = store("", &["disk: { kinds: [broken], every: 1s }"]);
-    let workload = fs::read_to_string(home.path().join("w.yaml")).unwrap() + "recovery: 30s\n";
+    let workload = home.read("w.yaml") + "recovery: 30s\n";
     for (seconds, code) in [(5, 0), (15, 1)] {
         home.write(
             "w.yaml",
