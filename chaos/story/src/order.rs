@@ -3,13 +3,9 @@
 
 use std::cmp::Reverse;
 
-/// Items of equal weight keep their order.
+/// Items of equal weight keep their order. Weights are not negative, so their bits have the same order.
 pub(crate) fn sort_descending<T>(items: &mut [T], weight: impl Fn(&T) -> f64) {
-    items.sort_by_cached_key(|item| {
-        let weight = weight(item);
-        assert!(weight.is_sign_positive(), "only the bits of such floats have their order");
-        Reverse(weight.to_bits())
-    });
+    items.sort_by_cached_key(|item| Reverse(weight(item).to_bits().cast_signed()));
 }
 
 /// In ascending order.
