@@ -133,7 +133,7 @@ mod tests {
     use crate::facts::notes::{CommandEnd, CommandFailure, CommandResult, Note, execution};
     use crate::finding::{Case, Id, Signature};
     use crate::plan::script::{Act, ScriptStep};
-    use crate::shrink::tests::{Stub, plan_of_test};
+    use crate::shrink::tests::{Stub, plan};
     use crate::testing::history;
     use chaos_checker::Budget;
 
@@ -179,7 +179,9 @@ mod tests {
             };
             execution(&[Note::Command(end)]).into()
         };
-        let (plan, targets, stop) = (plan_of_test(), &crate::test_targets(), &|| false);
+        let (mut plan, targets, stop) = (plan(1), &crate::test_targets(), &|| false);
+        let server = r#"{ "api": "kv", "patience": 1, "test": { "run": "./test" } }"#;
+        plan.target.server = serde_json::from_str(server).unwrap();
         let (goal, _) = Goal::showing(Signature::any(Property::TESTS)).starting_from(
             &plan,
             failing("TestA failed: a_test.go:7: got 1"),

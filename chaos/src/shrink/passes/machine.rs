@@ -19,7 +19,10 @@ const ATTEMPTS: usize = 25;
 type Events = fn(&Shrinker<'_>) -> Vec<u32>;
 
 pub(super) fn simplify(shrinker: &mut Shrinker<'_>) {
-    search(shrinker, |shrinker| MachineLog::of(&shrinker.failed.execution).ids);
+    let events: Events = |shrinker| MachineLog::of(&shrinker.failed.execution).ids;
+    // The operations and faults of a cluster have been shrunk for one schedule, and seldom fail in another.
+    let schedules = if shrinker.plan.target.is_test() { 2 } else { 1 };
+    search(shrinker, events, schedules);
     let (machine, loops) =
         (Machine::of(&shrinker.plan), MachineLog::of(&shrinker.failed.execution).loops);
     let minimal = machine.is_ordinary() || !shrinker.is_over();
@@ -27,14 +30,13 @@ pub(super) fn simplify(shrinker: &mut Shrinker<'_>) {
 }
 
 /// Removing an event shifts all later ones. So a race that needs one context switch can seem to need hundreds, if they have
-/// led to it by chance. If many events of a test are left, a second schedule is therefore shrunk.
-fn search(shrinker: &mut Shrinker<'_>, events: Events) {
+/// led to it by chance. While many events are left, further `schedules` are therefore shrunk.
+fn search(shrinker: &mut Shrinker<'_>, events: Events, schedules: usize) {
     search_schedule(shrinker, events);
-    // The operations and faults of a cluster have been shrunk for one schedule, and seldom fail in another.
-    if shrinker.plan.target.is_test()
-        && events(shrinker).len() > MANY_EVENTS
-        && change_schedule(shrinker)
-    {
+    for _ in 1..schedules {
+        if events(shrinker).len() <= MANY_EVENTS || !change_schedule(shrinker) {
+            return;
+        }
         search_schedule(shrinker, events);
     }
 }
@@ -145,7 +147,7 @@ fn remove_events(shrinker: &mut Shrinker<'_>, ids: Vec<u32>) {
 mod tests {
     use super::{Dimension, Machine, Plan, search};
     use crate::plan::Date;
-    use crate::shrink::tests::{Stub, plan, plan_of_test};
+    use crate::shrink::tests::{Stub, plan};
     use std::sync::atomic::{AtomicUsize, Ordering};
 
     /// Preemption has the events 0 to 99.
@@ -159,18 +161,18 @@ mod tests {
     type Fails<'a> = dyn Fn(&Plan, &[u32]) -> bool + Sync + 'a;
 
     fn shrunk(fails: &Fails<'_>) -> Machine {
-        shrunk_from(plan(1), fails)
+        shrunk_in(1, fails)
     }
 
-    fn shrunk_from(plan: Plan, fails: &Fails<'_>) -> Machine {
-        let whole = Plan { seed: 105, preemption: true, ..plan };
+    fn shrunk_in(schedules: usize, fails: &Fails<'_>) -> Machine {
+        let whole = Plan { seed: 105, preemption: true, ..plan(1) };
         let whole = whole.clone().on(Machine::varied(&whole, Date::UNNAMED.next_noon()));
         assert!(fails(&whole, &ids(&whole)));
         let found = Stub::default().run(
             &whole,
             &|plan| fails(plan, &ids(plan)).then_some(plan.duration),
             |shrinker| {
-                search(shrinker, |shrinker| ids(&shrinker.plan));
+                search(shrinker, |shrinker| ids(&shrinker.plan), schedules);
                 true
             },
         );
@@ -188,15 +190,14 @@ mod tests {
 
     #[test]
     fn a_failure_that_needs_most_events_keeps_only_their_dimension() {
-        // A test gets one more schedule.
-        for (plan, max_trials) in [(plan(1), 100), (plan_of_test(), 200)] {
+        for schedules in [1, 2] {
             let trials = AtomicUsize::new(0);
-            let left = shrunk_from(plan, &|_, ids| {
+            let left = shrunk_in(schedules, &|_, ids| {
                 trials.fetch_add(1, Ordering::Relaxed);
                 ids.len() > 95
             });
             assert!(left.narrowed && left.without(&[Dimension::Preemption]).is_ordinary());
-            assert!(trials.into_inner() < max_trials);
+            assert!(trials.into_inner() < 100 * schedules);
         }
     }
 
@@ -208,13 +209,13 @@ mod tests {
             None => false,
         };
         assert_eq!(shrunk(&fails).events.unwrap().len(), 100);
-        assert_eq!(shrunk_from(plan_of_test(), &fails).events, Some(vec![7]));
+        assert_eq!(shrunk_in(2, &fails).events, Some(vec![7]));
     }
 
     #[test]
     fn a_failure_that_always_needs_most_events_gets_only_one_more_schedule() {
         let strategies = std::sync::Mutex::new(std::collections::BTreeSet::new());
-        let left = shrunk_from(plan_of_test(), &|plan, ids| {
+        let left = shrunk_in(2, &|plan, ids| {
             if ids.len() < 100 {
                 strategies.lock().unwrap().extend(Machine::of(plan).preemption);
             }

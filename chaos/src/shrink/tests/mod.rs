@@ -99,13 +99,6 @@ pub(super) fn plan(seed: u64) -> Plan {
     draw::plan(&load("w.yaml", text, &crate::test_targets()).unwrap(), seed)
 }
 
-pub(super) fn plan_of_test() -> Plan {
-    let mut plan = plan(1);
-    let server = r#"{ "api": "kv", "patience": 1, "test": { "run": "./test" } }"#;
-    plan.target.server = serde_json::from_str(server).unwrap();
-    plan
-}
-
 fn shrunk(plan: &Plan, fails: impl Fn(&Plan) -> bool + Sync) -> Shrunk {
     Stub::default().shrink(plan, fails)
 }
