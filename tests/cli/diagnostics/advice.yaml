@@ -77,7 +77,7 @@ simulated:
       remove `lasts`: ['lasts: 9s', '']
   - code: few-successes
     workload: '{ target: raft, nodes: 3, rate: 5/s, duration: 9s, swarm: false, faults: [kill: { victims: [all], every: 100ms, lasts: 9s }] }'
-    advice: { lower `lasts`: ['every: 100ms, lasts: 9s', 'every: 3s, lasts: 100ms'] }
+    advice: { raise `every` and lower `lasts`: ['every: 100ms, lasts: 9s', 'every: 3s, lasts: 100ms'] }
   - code: nothing-read
     workload: '{ target: raft, duration: 100ms, faults: [], operations: { get: 1 } }'
     advice: { the workload writes: ['get: 1', 'get: 1, put: 1'] }
@@ -371,12 +371,23 @@ processes:
       target: { run: sleep 999, api: bank, client: { command: { transfer: 'sh book ${amount} ${from} ${to}', balances: 'sh sums' } } }
       nodes: 1
       operations: { transfer: 1 }
-      rate: [10/s, 40/s]
-      duration: 1500ms
+      rate: [25/s, 50/s]
+      duration: 700ms
       faults: []
       settle: 0s
     script: run --exact -n 4
-    advice: { in `refused`: ['{ command', '{ refused: busy, command'] }
+    advice: { in `refused`: ['{ command', '{ refused: busy, command'], lower `duration`: [700ms, 350ms] }
+  - code: durability-untested
+    workload: |
+      target: { run: sleep 999, client: { missing: none, command: { get: 'sh get ${key}', put: 'sh put ${key} ${value}' } } }
+      nodes: 1
+      rate: 2/s
+      duration: 5s
+      may_lose: 1s
+      swarm: false
+      checks: [linearizable]
+      faults: [kill: { every: 100ms, lasts: 1ms }]
+    advice: { Lower `may_lose`: ['may_lose: 1s', 'may_lose: 1ms'], raise the faults' `every`: [100ms, 3s] }
   - code: loss-untested
     workload: '{ target: { run: sh schema $CHAOS_SHARED, api: g-counter, client: { http: { add: GET /cgi-bin/id, read: GET /cgi-bin/id } } }, nodes: 1, duration: 100ms, faults: [], checks: [no-crash] }'
     script: run --exact -n 3
@@ -388,7 +399,6 @@ tested_by:
   doctests-left-out: changes::a_build_has_the_flags_of_the_first_one
   stored-workload: changes::the_present_target_counts_and_its_new_io_points_get_the_faults
   files-written: working_directory::each_run_has_its_own_writes_and_saves_them
-  durability-untested: defects::limits::a_window_that_excuses_everything_is_reported
   weaker-promise: defects::evidence::a_queue_that_may_lose_messages_must_work_again_and_repeat_none
   lost-without-faults: defects::evidence::a_queue_that_may_lose_messages_must_work_again_and_repeat_none
   situations-left: situations::an_automatic_campaign_ends_with_its_list_also_after_a_resume
