@@ -150,6 +150,14 @@ fn a_spinning_run_is_stopped_with_its_place() {
     limited("soon").code(64);
 }
 
+#[test(slow, needs(Kernel, Program("cc"), Program("node")))]
+fn a_program_with_an_io_uring_can_fork() {
+    let home = compiled();
+    home.uncached(TEST, &["--", "./probe", "ring"]).code(0);
+    home.write("a.test.js", "require('node:test')('empty', () => {});");
+    home.uncached("test -n 4 --seed 1 --no-shrink -- node --test", &[]).code(0);
+}
+
 #[test(slow, needs(Kernel, Program("cc")))]
 fn a_program_gets_its_own_signals_and_cpu_time() {
     compiled()

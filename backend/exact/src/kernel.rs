@@ -21,7 +21,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 /// The version of our additions. Increase it when an older kernel would no longer do.
-pub const VERSION: u32 = 17;
+pub const VERSION: u32 = 18;
 
 /// The name of the kernel beside the program.
 const NAME: &str = "chaos-linux";

@@ -2,6 +2,7 @@
 #define _GNU_SOURCE
 #include <assert.h>
 #include <fcntl.h>
+#include <linux/io_uring.h>
 #include <sched.h>
 #include <setjmp.h>
 #include <signal.h>
@@ -10,6 +11,7 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/resource.h>
+#include <sys/syscall.h>
 #include <sys/time.h>
 #include <sys/wait.h>
 #include <time.h>
@@ -157,13 +159,26 @@ static void flags(void) {
         __asm__ volatile("sub $128, %%rsp; pushf; .rept 50; nop; .endr; popf; add $128, %%rsp" ::: "memory", "cc");
 }
 
+/* Linux copies the pages of a ring in one batch. Node.js has a ring when it forks. */
+static void ring(void) {
+    int status, file = syscall(SYS_io_uring_setup, 256, &(struct io_uring_params){0});
+    volatile char *entries = mmap(0, 4 * 4096, PROT_READ | PROT_WRITE, MAP_SHARED, file, IORING_OFF_SQES);
+    assert(entries != MAP_FAILED);
+    for (int page = 0; page < 4; page++) entries[page * 4096] = 1 + page;
+    if (!fork()) {
+        for (int page = 0; page < 4; page++) assert(entries[page * 4096] == 1 + page);
+        _exit(0);
+    }
+    assert(wait(&status) > 0 && !status);
+}
+
 #define CHECK(name) if (!strcmp(*words, #name)) { signals = 0; name(); continue; }
 
 int main(int count, char **words) {
     while (*++words) {
         CHECK(scattered) CHECK(sparse) CHECK(exhaust) CHECK(files) CHECK(spin)
         CHECK(breakpoint) CHECK(smashed) CHECK(tick) CHECK(cpu) CHECK(measured)
-        CHECK(stray_access) CHECK(stray_stack) CHECK(stray_jump) CHECK(flags)
+        CHECK(stray_access) CHECK(stray_stack) CHECK(stray_jump) CHECK(flags) CHECK(ring)
         abort();
     }
 }
