@@ -45,7 +45,7 @@ fn pytest_names_its_tests_and_does_not_see_the_reports() {
     let rows = ["test failed runs time test_a.py::test_bad 1 1", "test_a.py::test_good 0 1"];
     assert!(
         rows.iter().all(|row| ended.words().contains(row))
-            && ended.out.contains("test_bad failed in 1 of 1 run\n  assert 1 == 2"),
+            && ended.out.contains("test_bad failed in 1 of 1 run\n  test_a.py:3: assert 1 == 2"),
         "{ended}"
     );
     assert_eq!(names(home.path()), [".cache", "reports", "test_a.py"]);

@@ -1,7 +1,7 @@
 //! Go: `go test -json`, and the protocol of `go doc cmd/test2json`, with or without its framing.
 //!
 //! Subtests count as their parent, unless they are skipped. Go prints `t.Log` like `t.Error`, so the message of a test
-//! is the last that it logged.
+//! is the last that it logged before `t.Fatal` began its deferred calls.
 
 use super::Reader;
 use super::events::{Evidence, TestEvent};
@@ -36,6 +36,8 @@ pub(super) struct Go {
     /// The test that output belongs to.
     current: String,
     logged: BTreeMap<String, String>,
+    /// The test that is making its deferred calls. Go attributes the log lines of these to its own `panic.go`.
+    unwinding: Option<String>,
     /// By top-level test, the innermost of its subtests that failed first.
     blamed: BTreeMap<String, String>,
     /// After a panic, the number of goroutines whose stacks have begun.
@@ -210,6 +212,7 @@ impl Go {
         }
         self.has_failure |= outcome == Failed;
         name.clone_into(&mut self.current);
+        self.unwinding = None;
         if outcome != Failed || self.blamed.len() == MOST_RUNNING {
             self.logged.remove(name);
             return Some(());
@@ -249,8 +252,13 @@ impl Go {
         let line = line.replace(ERROR, "");
         let text = line.strip_prefix("    ")?.trim_start();
         let place = text.split(' ').next()?;
+        if place.starts_with("panic.go:") {
+            self.unwinding = Some(self.current.clone());
+        }
         // With `-count`, a later pass has the name of the failure.
-        if self.is_verbose && self.blamed.get(top(&self.current)) == Some(&self.current) {
+        let is_repetition =
+            self.is_verbose && self.blamed.get(top(&self.current)) == Some(&self.current);
+        if is_repetition || self.unwinding.as_ref() == Some(&self.current) {
             return None;
         } else if place.contains(".go:") && place.ends_with(':') {
             (self.logged.len() < 10 * MOST_RUNNING).then_some(())?;

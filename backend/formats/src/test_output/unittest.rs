@@ -14,6 +14,8 @@ pub(super) struct Unittest {
     /// The test whose traceback follows.
     failed: Option<String>,
     is_in_stack: bool,
+    /// The last frame of that traceback, as the start of a message.
+    place: String,
     /// The number in `Ran 3 tests`, which counts skipped ones.
     ran: Option<usize>,
     /// Whether a line of progress has shown a pass. A skipped class or subtest counts as a skip, but not as a test.
@@ -25,6 +27,12 @@ fn named(line: &str) -> Option<(&str, &str)> {
     let (method, class) = line.split_once(')')?.0.split_once(" (")?;
     let is_path = |it: &str| it.chars().all(|c| c.is_alphanumeric() || "._<>".contains(c));
     (is_path(method) && is_path(class)).then(|| line.split_at(method.len() + class.len() + 3))
+}
+
+/// Turns `  File "/app/test_cart.py", line 6, in test_sum` into `test_cart.py:6: `.
+fn place(line: &str) -> Option<String> {
+    let (path, rest) = line.strip_prefix("  File \"")?.split_once("\", line ")?;
+    Some(format!("{}:{}: ", path.rsplit('/').next()?, number(rest)?))
 }
 
 impl Reader for Unittest {
@@ -42,6 +50,7 @@ impl Reader for Unittest {
             }
             events.push(TestEvent::failed(name));
             (self.failed, self.is_in_stack) = (Some(name.to_owned()), false);
+            self.place.clear();
         } else if let Some(rest) = line.strip_prefix("Ran ")
             && (rest.contains(" tests in ") || rest.contains(" test in "))
         {
@@ -57,9 +66,12 @@ impl Reader for Unittest {
             events.push(TestEvent::Idle);
             *self = Unittest::default();
         } else if let Some(test) = &self.failed {
+            if let Some(place) = place(line) {
+                self.place = place;
+            }
             if std::mem::replace(&mut self.is_in_stack, line.starts_with("  ")) && !self.is_in_stack
             {
-                events.push(TestEvent::message(test, line));
+                events.push(TestEvent::message(test, &format!("{}{line}", self.place)));
             }
         } else {
             self.progress(line, events)?;

@@ -31,7 +31,10 @@ class Reporter:
         message = None
         if report.failed:
             crash = getattr(report.longrepr, "reprcrash", None)
-            text = crash.message.split("\n")[0] if crash else report.longreprtext.split("\n")[-1]
+            if crash:
+                text = f"{os.path.basename(crash.path)}:{crash.lineno}: " + crash.message.split("\n")[0]
+            else:
+                text = report.longreprtext.split("\n")[-1]
             message = text[:1000].encode(errors="replace").decode()
         # An expected failure was executed.
         is_expected = report.skipped and report.when == "call" and hasattr(report, "wasxfail")
