@@ -542,7 +542,7 @@ fn a_fix_needs_evidence_and_breadth() {
             |plan| loses_if(plan.faults.len() == 3, plan),
             false,
             Invalid,
-            "a new run has the same failure",
+            "a new run has the same symptom",
         ),
         (|plan| refuses_if(true, plan), false, Valid, "`put x` no longer succeeds"),
         (

@@ -289,7 +289,7 @@ impl Verification {
         }
         match self.new_runs {
             Rate { failed: 1.., .. } => {
-                sentences.push("But a new run has the same failure.".to_owned());
+                sentences.push("But a new run has the same symptom.".to_owned());
             }
             Rate { of: of @ 1.., .. } if is_clean => {
                 sentences.push(format!("{} passed.", count(of, "new run")));

@@ -7,7 +7,7 @@ use crate::facts::Recorded;
 use crate::faults::disk::POSIX_ONLY;
 use crate::finding::{Case, Failure, Id, Signature};
 use crate::plan::Plan;
-use crate::stack_trace::origin;
+use crate::stack_trace::source_lines;
 use chaos_checker::Budget;
 use chaos_node::Observation;
 use chaos_property::{Evidence, Execution};
@@ -20,8 +20,9 @@ pub struct Goal {
     pub log: Option<String>,
     /// Whether it may follow a disk state that POSIX allows but ext4 never produces.
     posix_only: bool,
-    /// The [`origin`] of a test's failure. The signature has only the name of the test, which may fail in several ways.
-    origin: Option<BTreeSet<String>>,
+    /// The source lines in which a test has failed, because the signature has only its name. The rest of the message may be
+    /// random: to demand it would make any variation of the machine seem to be the cause.
+    lines: BTreeSet<String>,
     /// What a derived script may show instead.
     siblings: Vec<Signature>,
 }
@@ -32,7 +33,13 @@ impl Goal {
     }
 
     pub fn showing(signature: Signature) -> Goal {
-        Goal { signature, log: None, posix_only: true, origin: None, siblings: Vec::new() }
+        Goal {
+            signature,
+            log: None,
+            posix_only: true,
+            lines: BTreeSet::new(),
+            siblings: Vec::new(),
+        }
     }
 
     /// A lost write looks like a stale read if a node that still has it leads again. No short script has that return,
@@ -88,7 +95,7 @@ impl Goal {
         let evidence = goal.evidence(plan, &execution, trials.stop).unwrap_or_default();
         goal.posix_only = is_posix_only(&evidence, &execution);
         if plan.target.is_test() && goal.signature.property() == Some(Property::TESTS) {
-            goal.origin = Some(origin(&evidence.summary));
+            goal.lines = source_lines(&evidence.summary);
         }
         (goal, Failed { execution, evidence })
     }
@@ -114,9 +121,9 @@ impl Goal {
         let outcomes = check(&judged, execution, budget);
         let violation = |signature: &Signature| signature.violation(&judged, execution, &outcomes);
         let evidence = self.signatures(plan).find_map(violation)?.evidence;
-        let has_origin = self.origin.as_ref().is_none_or(|own| *own == origin(&evidence.summary));
-        (has_origin && (self.posix_only || !is_posix_only(&evidence, execution)))
-            .then_some(evidence)
+        let has_line =
+            self.lines.is_empty() || !self.lines.is_disjoint(&source_lines(&evidence.summary));
+        (has_line && (self.posix_only || !is_posix_only(&evidence, execution))).then_some(evidence)
     }
 }
 
@@ -182,13 +189,21 @@ mod tests {
         let (mut plan, targets, stop) = (plan(1), &crate::test_targets(), &|| false);
         let server = r#"{ "api": "kv", "patience": 1, "test": { "run": "./test" } }"#;
         plan.target.server = serde_json::from_str(server).unwrap();
-        let (goal, _) = Goal::showing(Signature::any(Property::TESTS)).starting_from(
-            &plan,
-            failing("TestA failed: a_test.go:7: got 1"),
-            Trials { world: &Stub::default(), targets, stop },
-        );
-        let is_met = |summary| goal.evidence(&plan, &failing(summary), stop).is_some();
-        assert!(is_met("TestA failed: a_test.go:7: got nothing"));
-        assert!(!is_met("TestA failed: a_test.go:9: got 1"));
+        for (original, candidate, expected) in [
+            ("a_test.go:7: got 1", "a_test.go:7: got nothing", true),
+            ("a_test.go:7: got 1", "a_test.go:9: got 1", false),
+            ("got red", "got blue", true),
+        ] {
+            let (goal, _) = Goal::showing(Signature::any(Property::TESTS)).starting_from(
+                &plan,
+                failing(original),
+                Trials { world: &Stub::default(), targets, stop },
+            );
+            assert_eq!(
+                goal.evidence(&plan, &failing(candidate), stop).is_some(),
+                expected,
+                "{candidate}"
+            );
+        }
     }
 }

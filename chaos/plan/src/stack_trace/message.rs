@@ -25,19 +25,14 @@ const CONNECTION_FAILURES: [&str; 16] = [
     "econn",
 ];
 
-/// Distinguishes the ways in which one test can fail: by the source lines that its message names, or else by the words of
-/// that message that are not values.
-pub fn origin(message: &str) -> BTreeSet<String> {
+/// The source lines that a message names, as `file:line`.
+pub fn source_lines(message: &str) -> BTreeSet<String> {
     let places = message.split(|c: char| c.is_whitespace() || "()[],;'\"`".contains(c));
     let frames = places.filter_map(|place| Frame::at(place.trim_end_matches([':', '.']), ""));
     let is_source = |frame: &Frame| {
         frame.file().rsplit_once('.').is_some_and(|(_, kind)| kind.starts_with(char::is_alphabetic))
     };
-    let lines = BTreeSet::from_iter(frames.filter(is_source).map(|frame| frame.to_string()));
-    if !lines.is_empty() {
-        return lines;
-    }
-    words(&without_quoted(message)).into_iter().map(str::to_owned).collect()
+    frames.filter(is_source).map(|frame| frame.to_string()).collect()
 }
 
 /// The first words, and those of the root cause if they only wrap it.

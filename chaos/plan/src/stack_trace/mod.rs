@@ -12,7 +12,7 @@ mod site;
 #[cfg(test)]
 mod tests;
 
-pub use message::origin;
+pub use message::source_lines;
 
 use crate::crash_reports::{OOM_KILLED, Report, STILL_RUNNING, without_colours};
 use crate::facts::Recorded;

@@ -242,20 +242,13 @@ fn the_age_of_a_line_comes_from_the_run() {
 }
 
 #[test]
-fn failures_of_a_test_are_equal_if_only_their_values_differ() {
-    for (first, second, expected) in [
-        (
-            "a.c:21: main: Assertion `n<=40' failed.",
-            "a.c:23: main: Assertion `n<=40' failed.",
-            false,
-        ),
-        ("src/a.rs:7:5: left: [red]", "src/a.rs:7:5: left: [green, blue]", true),
-        ("race of a.go:7 with (b.go:9)", "race of b.go:9 with (a.go:7)", true),
-        ("assert 399 == 400", "assert 12 == 400", true),
-        ("no 'red' in /tmp/aXb at 0x7f", "no 'blue' in /tmp/kQz at 0xfe", true),
-        ("127.0.0.1:4001 refused", "127.0.0.1:5002 refused", true),
-        ("assert 399 == 400", "TimeoutError", false),
+fn the_source_lines_of_a_message_are_no_addresses() {
+    for (message, expected) in [
+        ("a.c:21: main: Assertion `n<=40' failed.", "a.c:21"),
+        ("src/a.rs:7:5: left: [red]", "a.rs:7"),
+        ("race of b.go:9 with (a.go:7).", "a.go:7 b.go:9"),
+        ("127.0.0.1:4001 and localhost:80 refused at 12:30", ""),
     ] {
-        assert_eq!(origin(first) == origin(second), expected, "{first} | {second}");
+        assert_eq!(Vec::from_iter(source_lines(message)).join(" "), expected);
     }
 }
