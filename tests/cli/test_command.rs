@@ -40,7 +40,7 @@ fn a_flaky_rust_test_reproduces() {
 #[test(slow, needs(Kernel, PythonModule("pytest")))]
 fn pytest_names_its_tests_and_does_not_see_the_reports() {
     let home = Home::new();
-    home.write("test_a.py", "import os\ndef test_good(): assert not os.listdir('reports')\ndef test_bad(): assert 1 == 2\n");
+    home.write("test_a.py", "import os\ndef test_good(): assert not os.listdir('reports')\ndef test_bad(): check()\ndef check(): assert 1 == 2\n");
     let ended = home.uncached("test -n 1 --no-shrink -- /usr/bin/python3 -m pytest", &[]).code(1);
     let rows = ["test failed runs time test_a.py::test_bad 1 1", "test_a.py::test_good 0 1"];
     assert!(

@@ -98,8 +98,10 @@ fn each_runner_names_its_failure_with_its_message() {
 #[test]
 fn a_message_names_the_line_that_failed() {
     let log = "    a_test.go:6: bad\n    panic.go:694: deferred\n        more\n    a_test.go:3: cleanup\n";
-    let traceback = "Traceback (most recent call last):\n  File \"/a/t.py\", line 9, in test_b\n    check()\n  \
-        File \"/a/t.py\", line 4, in check\n    assert False\nAssertionError\n";
+    let traceback = "Traceback (most recent call last):\n  File \"/a/t.py\", line 7, in test_b\nKeyError\n\n\
+        During handling of the above exception, another exception occurred:\n\n\
+        Traceback (most recent call last):\n  File \"/a/t.py\", line 9, in test_b\n    check()\n  \
+        File \"/lib/l.py\", line 4, in check\n    assert False\nAssertionError\n  a\n- b\n";
     for (output, expected) in [
         (format!("=== RUN   TestA\n{log}--- FAIL: TestA (0.00s)\nFAIL"), "a_test.go:6: bad"),
         (format!("--- FAIL: TestA (0.00s)\n{log}FAIL"), "a_test.go:6: bad"),
@@ -108,7 +110,7 @@ fn a_message_names_the_line_that_failed() {
                 "{}\nFAIL: test_b (T)\n{traceback}\nRan 1 test in 0.0s\n\nFAILED (failures=1)",
                 "=".repeat(70)
             ),
-            "t.py:4: AssertionError",
+            "t.py:9: AssertionError",
         ),
     ] {
         assert_eq!(scan(&output).1.diagnosis().message.as_deref(), Some(expected), "{output}");

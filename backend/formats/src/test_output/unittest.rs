@@ -6,6 +6,9 @@ use super::results::Results;
 use super::words::number;
 use chaos_plan::facts::notes::TestOutcome::{Passed, Skipped};
 
+/// Python prints one of these between the tracebacks of chained exceptions.
+const CHAINS: [&str; 2] = ["During handling of the above exception", "The above exception was"];
+
 #[derive(Default)]
 pub(super) struct Unittest {
     /// A docstring and output may come between a name and its result.
@@ -14,8 +17,10 @@ pub(super) struct Unittest {
     /// The test whose traceback follows.
     failed: Option<String>,
     is_in_stack: bool,
-    /// The last frame of that traceback, as the start of a message.
-    place: String,
+    /// The line of that traceback that is in the test itself. Deeper ones may be in a library.
+    place: Option<String>,
+    /// Whether that traceback follows the one of an exception that the test has handled.
+    is_chained: bool,
     /// The number in `Ran 3 tests`, which counts skipped ones.
     ran: Option<usize>,
     /// Whether a line of progress has shown a pass. A skipped class or subtest counts as a skip, but not as a test.
@@ -29,10 +34,12 @@ fn named(line: &str) -> Option<(&str, &str)> {
     (is_path(method) && is_path(class)).then(|| line.split_at(method.len() + class.len() + 3))
 }
 
-/// Turns `  File "/app/test_cart.py", line 6, in test_sum` into `test_cart.py:6: `.
-fn place(line: &str) -> Option<String> {
+/// Turns `  File "/app/test_cart.py", line 6, in test_sum` into `test_cart.py:6`, if that is the method of this test.
+fn place(line: &str, test: &str) -> Option<String> {
     let (path, rest) = line.strip_prefix("  File \"")?.split_once("\", line ")?;
-    Some(format!("{}:{}: ", path.rsplit('/').next()?, number(rest)?))
+    let (number, function) = rest.split_once(", in ")?;
+    let file = path.rsplit('/').next()?;
+    (function == test.split(' ').next()?).then(|| format!("{file}:{number}"))
 }
 
 impl Reader for Unittest {
@@ -50,7 +57,6 @@ impl Reader for Unittest {
             }
             events.push(TestEvent::failed(name));
             (self.failed, self.is_in_stack) = (Some(name.to_owned()), false);
-            self.place.clear();
         } else if let Some(rest) = line.strip_prefix("Ran ")
             && (rest.contains(" tests in ") || rest.contains(" test in "))
         {
@@ -66,13 +72,17 @@ impl Reader for Unittest {
             events.push(TestEvent::Idle);
             *self = Unittest::default();
         } else if let Some(test) = &self.failed {
-            if let Some(place) = place(line) {
-                self.place = place;
-            }
+            self.place = place(line, test).or(self.place.take());
             if std::mem::replace(&mut self.is_in_stack, line.starts_with("  ")) && !self.is_in_stack
             {
-                events.push(TestEvent::message(test, &format!("{}{line}", self.place)));
+                let place = self.place.take().map(|place| place + ": ").unwrap_or_default();
+                let event = match std::mem::take(&mut self.is_chained) {
+                    true => TestEvent::revised,
+                    false => TestEvent::message,
+                };
+                events.push(event(test, &format!("{place}{line}")));
             }
+            self.is_chained |= CHAINS.iter().any(|start| line.starts_with(start));
         } else {
             self.progress(line, events)?;
         }

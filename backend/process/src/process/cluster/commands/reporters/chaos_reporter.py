@@ -32,7 +32,10 @@ class Reporter:
         if report.failed:
             crash = getattr(report.longrepr, "reprcrash", None)
             if crash:
-                text = f"{os.path.basename(crash.path)}:{crash.lineno}: " + crash.message.split("\n")[0]
+                # The first frame is that of the test. Deeper ones may be in a library.
+                frames = getattr(getattr(report.longrepr, "reprtraceback", None), "reprentries", None)
+                place = (frames and getattr(frames[0], "reprfileloc", None)) or crash
+                text = f"{os.path.basename(place.path)}:{place.lineno}: " + crash.message.split("\n")[0]
             else:
                 text = report.longreprtext.split("\n")[-1]
             message = text[:1000].encode(errors="replace").decode()
