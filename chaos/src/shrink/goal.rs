@@ -136,7 +136,7 @@ fn is_posix_only(evidence: &Evidence, execution: &Execution) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::{Goal, Property, Recorded, Trials};
+    use super::{Goal, Property, Trials};
     use crate::facts::notes::{CommandEnd, CommandFailure, CommandResult, Note, execution};
     use crate::finding::{Case, Id, Signature};
     use crate::plan::script::{Act, ScriptStep};
@@ -169,7 +169,7 @@ mod tests {
 
     #[test]
     fn a_test_must_fail_in_the_same_line() {
-        let failing = |summary: &str| -> Recorded {
+        let failing = |summary: &str| {
             let failure = CommandFailure {
                 kind: "TestA".into(),
                 summary: summary.into(),
@@ -184,7 +184,7 @@ mod tests {
                 result: CommandResult::Failed(failure),
                 subtests: [].into(),
             };
-            execution(&[Note::Command(end)]).into()
+            execution(&[Note::Command(end)])
         };
         let (mut plan, targets, stop) = (plan(1), &crate::test_targets(), &|| false);
         let server = r#"{ "api": "kv", "patience": 1, "test": { "run": "./test" } }"#;
