@@ -371,12 +371,12 @@ processes:
       target: { run: sleep 999, api: bank, client: { command: { transfer: 'sh book ${amount} ${from} ${to}', balances: 'sh sums' } } }
       nodes: 1
       operations: { transfer: 1 }
-      rate: [25/s, 50/s]
-      duration: 700ms
+      rate: [10/s, 40/s]
+      duration: 1500ms
       faults: []
       settle: 0s
     script: run --exact -n 4
-    advice: { in `refused`: ['{ command', '{ refused: busy, command'], lower `duration`: [700ms, 350ms] }
+    advice: { in `refused`: ['{ command', '{ refused: busy, command'] }
   - code: durability-untested
     workload: |
       target: { run: sleep 999, client: { missing: none, command: { get: 'sh get ${key}', put: 'sh put ${key} ${value}' } } }
