@@ -1,7 +1,6 @@
 //! Links each step to the earlier steps that it depends on, and notices what is unusual about its messages.
 
 use crate::graph::{Delivery, Graph, Kind, MILLISECOND, Step};
-use crate::order::distinct;
 use crate::words::{Key, key, split};
 use crate::{Source, Span, Style};
 use chaos_check::story::words::span;
@@ -164,7 +163,9 @@ fn shape(graph: &Graph<'_>, step: &Step<'_>) -> Key {
             matches!(step.kind, Kind::Return(_)).then(|| operation.outcome.name()),
         )));
     }
-    key((std::mem::discriminant(&step.kind), distinct(parts)))
+    parts.sort_unstable();
+    parts.dedup();
+    key((std::mem::discriminant(&step.kind), parts))
 }
 
 fn link_operations(graph: &mut Graph<'_>) {

@@ -11,7 +11,7 @@ use chaos_plan::plan::Names;
 use chaos_plan::vocabulary::Vocabulary;
 use chaos_property::{FaultRecord, MessageRecord, Outage, OutageKind};
 use rustc_hash::FxHashSet;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 pub(crate) const MILLISECOND: Nanos = Nanos::from_millis(1);
@@ -48,8 +48,8 @@ pub(crate) struct NodeHistory<'a> {
 /// What the violation is about. An empty set stands for all.
 #[derive(Default)]
 pub(crate) struct Focus {
-    pub(crate) keys: FxHashSet<String>,
-    pub(crate) resources: FxHashSet<u64>,
+    pub(crate) keys: BTreeSet<String>,
+    pub(crate) resources: BTreeSet<u64>,
 }
 
 /// An operation of a client.

@@ -18,7 +18,6 @@
 mod anchors;
 mod causes;
 mod graph;
-mod order;
 mod payload;
 mod rank;
 mod rows;

@@ -1,7 +1,6 @@
 //! Scores each step by its relevance to the anchors, and by how much it says.
 
 use crate::graph::{Call, Graph, Kind, MILLISECOND, Step};
-use crate::order::sort_descending;
 use crate::words::{Key, Words, key, value};
 use crate::{Source, Span, Style};
 use chaos_node::Nanos;
@@ -269,7 +268,7 @@ impl Statistics {
                 })
                 .reduce(f32::max),
         );
-        sort_descending(&mut weights, |weight| f64::from(*weight));
+        weights.sort_unstable_by(|one, other| other.total_cmp(one));
         let reported: f32 =
             weights.iter().zip([1.0, 0.3, 0.3]).map(|(weight, share)| weight * share).sum();
         let mut traffic = 0.0_f32;

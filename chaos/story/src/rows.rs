@@ -1,7 +1,6 @@
 //! Words the row of a step.
 
 use crate::graph::{Call, Change, Delivery, Graph, Kind, MILLISECOND, Message, Step};
-use crate::order::{distinct, sort_descending};
 use crate::words::clipped;
 use crate::{Arrow, Emphasis, Hidden, Lane, Line, Row, RowKind, Source, Span, Status, Style};
 use chaos_check::story::Outcome;
@@ -84,7 +83,9 @@ fn arrows(steps: &[&Step<'_>], graph: &Graph<'_>) -> Vec<Arrow> {
             arrows.push(Arrow { from: step.node, to: None, is_unusual: false });
         }
     }
-    distinct(arrows)
+    arrows.sort_unstable();
+    arrows.dedup();
+    arrows
 }
 
 /// The nodes after these steps.
@@ -350,7 +351,7 @@ fn completion(graph: &Graph<'_>, call: &Call) -> String {
 
 fn responses(graph: &Graph<'_>, step: &Step<'_>) -> String {
     let mut replies = step.replies.clone();
-    sort_descending(&mut replies, |(call, _)| f64::from(graph.calls[*call].is_blamed));
+    replies.sort_by_key(|(call, _)| !graph.calls[*call].is_blamed);
     let mut texts = Vec::new();
     for (position, reply) in replies.iter().take(MAX_RESPONSES) {
         let call = &graph.calls[*position];
@@ -378,7 +379,7 @@ fn sends(graph: &Graph<'_>, steps: &[&Step<'_>]) -> String {
         steps.iter().flat_map(|step| &step.sent).map(|message| &graph.messages[*message]),
     );
     let mut groups = grouped(&messages, |message| message);
-    sort_descending(&mut groups, |group| f64::from(group.iter().any(|message| message.is_novel)));
+    groups.sort_by_key(|group| !group.iter().any(|message| message.is_novel));
     let mut texts: Vec<(String, Vec<&Message<'_>>)> = Vec::new();
     for group in groups {
         let content = &group[0].content;
@@ -400,9 +401,11 @@ fn sends(graph: &Graph<'_>, steps: &[&Step<'_>]) -> String {
     let mut all = Vec::new();
     for (mut text, messages) in texts {
         for (sign, is_lost) in [("→", false), ("✕", true)] {
-            let to = distinct(
+            let mut to = Vec::from_iter(
                 messages.iter().filter(|own| own.is_lost() == is_lost).map(|own| own.record.to),
             );
+            to.sort_unstable();
+            to.dedup();
             if !to.is_empty() {
                 text += &format!(" {sign} {}", graph.names(to.into_iter()));
             }
@@ -430,7 +433,7 @@ fn variables(graph: &Graph<'_>, position: usize) -> Line {
         |change: &&Change<'_>| !step.is_shown || focus(change.name).unwrap_or(!is_expected(change));
     let mut changes = Vec::from_iter(step.changes.iter().filter(is_wanted));
     let rank = |change: &Change<'_>| change.weight + f32::from(focus(change.name) == Some(true));
-    sort_descending(&mut changes, |change| f64::from(rank(change)));
+    changes.sort_by(|one, other| rank(other).total_cmp(&rank(one)));
     let mut line = Vec::from_iter(
         changes.iter().filter_map(|change| Some(styled(Style::Changed, assignment(change)?))),
     );

@@ -1,7 +1,6 @@
 //! Keeps the best steps that fit on two screens, and folds the others.
 
 use crate::graph::{Graph, MILLISECOND, Step};
-use crate::order::sort_descending;
 use crate::rank::CERTAIN;
 use crate::words::Key;
 use crate::{Hidden, Line, Node, Row, RowKind, Source, Span, rows, summary};
@@ -45,7 +44,7 @@ fn candidates(graph: &mut Graph<'_>) -> Vec<usize> {
     let ranked = |steps: &[Step<'_>]| {
         let mut all =
             Vec::from_iter((0..steps.len()).rev().filter(|step| steps[*step].score > least));
-        sort_descending(&mut all, |step| f64::from(steps[*step].score));
+        all.sort_by(|one, other| steps[*other].score.total_cmp(&steps[*one].score));
         all
     };
     let mut shares = FxHashMap::<Key, f32>::default();

@@ -66,7 +66,7 @@ pub(crate) fn graph<'a>(run: Run<'a>, violation: &'a Violation) -> Graph<'a> {
 
 fn calls(run: Run<'_>, violation: &Violation, timeline: &Timeline<'_>) -> Vec<Call> {
     let operations = story::operations(timeline);
-    let blamed = FxHashSet::from_iter(run.blamed(violation, &operations));
+    let blamed = BTreeSet::from_iter(run.blamed(violation, &operations));
     let ids = story::operation_ids(operations.iter(), run.plan);
     let call = |(operation, id): (story::Operation, OperationId)| Call {
         key: operation.key.as_ref().filter(|key| !key.is_nil()).map(bare),
@@ -216,7 +216,7 @@ fn events<'a>(graph: &Graph<'a>) -> Vec<(Nanos, NodeId, Event<'a>)> {
         events.push((message.record.time, message.record.from, Event::Sent(position)));
     }
     events.retain(|(_, node, _)| graph.has_node(*node));
-    events.sort_by_cached_key(|(time, ..)| *time);
+    events.sort_by_key(|(time, ..)| *time);
     events
 }
 
@@ -341,7 +341,7 @@ fn add_verdict(graph: &mut Graph<'_>) {
 /// Sorts the steps, and links messages, nodes and operations to theirs.
 fn index(graph: &mut Graph<'_>) {
     let is_death = |step: &&Step<'_>| matches!(step.kind, Kind::Death(_));
-    let deaths = FxHashSet::from_iter(graph.steps.iter().filter(is_death).map(|step| step.time));
+    let deaths = BTreeSet::from_iter(graph.steps.iter().filter(is_death).map(|step| step.time));
     // The row of a kill follows the last step of its victim.
     let order = |step: &Step<'_>| match step.kind {
         Kind::Fault(_) if deaths.contains(&step.time) => 3,

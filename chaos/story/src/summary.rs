@@ -1,14 +1,14 @@
 //! Sums up what has no row of its own: the steps of a fold, and the nodes at the violation.
 
 use crate::graph::{Graph, Kind, Message};
-use crate::order::{distinct, sort_descending};
 use crate::rows::{fit, lanes, styled};
 use crate::words::clipped;
 use crate::{Emphasis, Hidden, Line, Node, Row, RowKind, Source, Status, Style};
 use chaos_check::story::Outcome;
 use chaos_check::story::words::{self, at, count, span};
 use chaos_node::NodeId;
-use std::collections::BTreeMap;
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
 
 pub(crate) fn fold(graph: &Graph<'_>, hidden: Hidden, is_described: bool) -> Row {
     let duration = span(hidden.time.end.saturating_sub(hidden.time.start));
@@ -42,7 +42,7 @@ fn reported(graph: &Graph<'_>, hidden: &Hidden) -> Vec<String> {
     for position in hidden.steps.clone().filter(|step| !graph.steps[*step].is_shown) {
         let step = &graph.steps[position];
         faults += u64::from(matches!(step.kind, Kind::Fault(_)));
-        for call in distinct(step.call().into_iter().chain(step.responses())) {
+        for call in step.call().into_iter().chain(step.responses()).collect::<BTreeSet<_>>() {
             match &graph.calls[call] {
                 call if call.last != Some(position) => {}
                 call if call.operation.outcome == Outcome::Ok => succeeded += 1,
@@ -59,7 +59,7 @@ fn reported(graph: &Graph<'_>, hidden: &Hidden) -> Vec<String> {
         (others > 0).then(|| format!("{} failed or timed out", count(others, "operation"))),
     );
     let mut topics = Vec::from_iter(topics);
-    sort_descending(&mut topics, |(_, times)| *times as f64);
+    topics.sort_by_key(|(_, times)| Reverse(*times));
     for ((topic, node), times) in topics.into_iter().take(3) {
         parts.push(format!(
             "{times}× {} ({})",
@@ -80,8 +80,8 @@ fn traffic(graph: &Graph<'_>, hidden: &Hidden) -> Vec<String> {
         }
     }
     let mut groups = Vec::from_iter(groups);
-    sort_descending(&mut groups, |((_, lost), messages)| {
-        messages.len() as f64 * if lost.is_some() { 2.0 } else { 1.0 }
+    groups.sort_by_key(|((_, lost), messages)| {
+        Reverse(messages.len() * if lost.is_some() { 2 } else { 1 })
     });
     let mut parts = Vec::new();
     for ((kind, lost), messages) in groups.into_iter().take(4) {
@@ -89,7 +89,8 @@ fn traffic(graph: &Graph<'_>, hidden: &Hidden) -> Vec<String> {
         let is_same =
             text.len() < 40 && messages.iter().all(|message| message.content.text == *text);
         let names = |end: fn(&Message<'_>) -> NodeId| {
-            graph.names(distinct(messages.iter().map(|message| end(message))).into_iter())
+            graph
+                .names(BTreeSet::from_iter(messages.iter().map(|message| end(message))).into_iter())
         };
         let (from, to) = (names(|message| message.record.from), names(|message| message.record.to));
         let (what, sign) =
