@@ -5,6 +5,7 @@ use super::events::TestEvent;
 use super::results::Results;
 use super::words::number;
 use chaos_plan::facts::notes::TestOutcome::{Passed, Skipped};
+use chaos_plan::stack_trace::{Frame, python_frame};
 
 /// Python prints one of these between the tracebacks of chained exceptions.
 const CHAINS: [&str; 2] = ["During handling of the above exception", "The above exception was"];
@@ -17,8 +18,8 @@ pub(super) struct Unittest {
     /// The test whose traceback follows.
     failed: Option<String>,
     is_in_stack: bool,
-    /// The line of that traceback that is in the test itself. Deeper ones may be in a library.
-    place: Option<String>,
+    /// The frame of that traceback that is in the test itself. Deeper ones may be in a library.
+    place: Option<Frame>,
     /// Whether that traceback follows the one of an exception that the test has handled.
     is_chained: bool,
     /// The number in `Ran 3 tests`, which counts skipped ones.
@@ -32,14 +33,6 @@ fn named(line: &str) -> Option<(&str, &str)> {
     let (method, class) = line.split_once(')')?.0.split_once(" (")?;
     let is_path = |it: &str| it.chars().all(|c| c.is_alphanumeric() || "._<>".contains(c));
     (is_path(method) && is_path(class)).then(|| line.split_at(method.len() + class.len() + 3))
-}
-
-/// Turns `  File "/app/test_cart.py", line 6, in test_sum` into `test_cart.py:6`, if that is the method of this test.
-fn place(line: &str, test: &str) -> Option<String> {
-    let (path, rest) = line.strip_prefix("  File \"")?.split_once("\", line ")?;
-    let (number, function) = rest.split_once(", in ")?;
-    let file = path.rsplit('/').next()?;
-    (function == test.split(' ').next()?).then(|| format!("{file}:{number}"))
 }
 
 impl Reader for Unittest {
@@ -72,10 +65,11 @@ impl Reader for Unittest {
             events.push(TestEvent::Idle);
             *self = Unittest::default();
         } else if let Some(test) = &self.failed {
-            self.place = place(line, test).or(self.place.take());
+            let is_own = |frame: &Frame| test.split(' ').next() == Some(frame.function());
+            self.place = python_frame(line).filter(is_own).or(self.place.take());
             if std::mem::replace(&mut self.is_in_stack, line.starts_with("  ")) && !self.is_in_stack
             {
-                let place = self.place.take().map(|place| place + ": ").unwrap_or_default();
+                let place = self.place.take().map(|place| format!("{place}: ")).unwrap_or_default();
                 let event = match std::mem::take(&mut self.is_chained) {
                     true => TestEvent::revised,
                     false => TestEvent::message,

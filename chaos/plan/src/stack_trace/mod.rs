@@ -13,6 +13,7 @@ mod site;
 mod tests;
 
 pub use message::source_lines;
+pub use parse::python_frame;
 
 use crate::crash_reports::{OOM_KILLED, Report, STILL_RUNNING, without_colours};
 use crate::facts::Recorded;
@@ -86,6 +87,10 @@ impl Frame {
             function: function.to_owned(),
             is_runtime: false,
         })
+    }
+
+    pub fn function(&self) -> &str {
+        &self.function
     }
 
     fn file(&self) -> &str {

@@ -89,16 +89,18 @@ fn is_indented(line: &str) -> bool {
 fn python(first: &str, rest: &[&str]) -> Option<Trace> {
     first.strip_suffix("Traceback (most recent call last):")?;
     let stack = rest.iter().take_while(|it| is_indented(it)).count();
-    let frame = |line: &&str| {
-        let (path, rest) = line.split_once("File \"")?.1.split_once("\", line ")?;
-        let (number, function) = rest.split_once(", in ")?;
-        Frame::at(&format!("{path}:{number}"), function)
-    };
-    let frames = rest[..stack].iter().rev().filter_map(frame).collect();
+    let frames = rest[..stack].iter().rev().filter_map(|line| python_frame(line)).collect();
     // A group of exceptions is indented as a whole, and ends in a rule.
     let in_group = || rest[..stack].iter().rev().find_map(|it| it.trim_start().strip_prefix("| "));
     let message = if is_indented(first) { in_group() } else { rest.get(stack).copied() };
     Some(Trace::new(Runtime::Python, message.unwrap_or(first), frames, stack + 2))
+}
+
+/// Parses `  File "/app/cart.py", line 6, in total`.
+pub fn python_frame(line: &str) -> Option<Frame> {
+    let (path, rest) = line.split_once("File \"")?.1.split_once("\", line ")?;
+    let (number, function) = rest.split_once(", in ")?;
+    Frame::at(&format!("{path}:{number}"), function)
 }
 
 const PANIC: &str = "panicked at ";
