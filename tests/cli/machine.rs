@@ -1,6 +1,7 @@
 //! The machine of exact runs: CPUs, preemption, and what else the seed varies.
 
 use crate::cli_support::{Ended, Home};
+use chaos::plan::Machine;
 use std::fs;
 use std::process::Command;
 
@@ -38,6 +39,21 @@ fn a_race_is_explained_by_its_line_and_reproduces() {
     home.uncached(replay, &[]).code(1);
     home.uncached(replay, &["--no-vary", "preemption"]).code(3);
     test(&home, "-n 14 -- ./a locked").code(0);
+}
+
+#[test(slow, needs(Kernel, Program("cc")))]
+fn a_failure_that_needs_many_preemptions_is_shrunk_in_a_second_schedule() {
+    let home = compiled(include_str!("machine/switches.c"));
+    let flags = "--no-vary slow,stalls,clock,directories,reads,ports --fail-fast -j 1";
+    let failed = test(&home, &format!("-n 100 {flags} -- ./a")).code(1);
+    assert!(failed.words().contains("needs many preemptions"), "{failed}");
+    let run = home.runs("reports").into_iter().find(|run| run["status"] == "invalid").unwrap();
+    let folder = home.campaign("reports").join(run["folder"].as_str().unwrap());
+    let strategy = |file: &str| {
+        let plan = serde_json::from_str(&home.read(folder.join(file))).unwrap();
+        Machine::of(&plan).preemption.unwrap()
+    };
+    assert_ne!(strategy("shrunk/plan.json"), strategy("plan.json"));
 }
 
 #[test(slow, needs(Kernel, Program("cc")))]

@@ -143,11 +143,12 @@ impl<'a> Shrinker<'a> {
     }
 
     /// Limits some work to half of the remaining trials, so that it cannot starve what follows.
-    pub fn with_half(&mut self, work: impl FnOnce(&mut Self)) {
+    pub fn with_half<T>(&mut self, work: impl FnOnce(&mut Self) -> T) -> T {
         let whole = self.limit;
         self.limit -= whole.saturating_sub(self.counts.trials) / 2;
-        work(self);
+        let result = work(self);
         self.limit = whole;
+        result
     }
 
     pub fn pass(&mut self, name: &str, pass: impl FnOnce(&mut Self)) {

@@ -5,6 +5,7 @@ use crate::experiment::vary::{Fork, reschedule};
 use crate::facts::machine_log::MachineLog;
 use crate::plan::{Dimension, Machine, Plan};
 use crate::shrink::reseeded;
+use crate::stack_trace::source_lines;
 use crate::story::machine::MANY_EVENTS;
 use std::time::Duration;
 
@@ -20,28 +21,18 @@ type Events = fn(&Shrinker<'_>) -> Vec<u32>;
 
 pub(super) fn simplify(shrinker: &mut Shrinker<'_>) {
     let events: Events = |shrinker| MachineLog::of(&shrinker.failed.execution).ids;
+    search(shrinker, events);
     // The operations and faults of a cluster have been shrunk for one schedule, and seldom fail in another.
-    let schedules = if shrinker.plan.target.is_test() { 2 } else { 1 };
-    search(shrinker, events, schedules);
+    if shrinker.plan.target.is_test() {
+        search_another_schedule(shrinker, events);
+    }
     let (machine, loops) =
         (Machine::of(&shrinker.plan), MachineLog::of(&shrinker.failed.execution).loops);
     let minimal = machine.is_ordinary() || !shrinker.is_over();
     shrinker.plan = shrinker.plan.clone().on(Machine { minimal, ..machine }).with_loops(loops);
 }
 
-/// Removing an event shifts all later ones. So a race that needs one context switch can seem to need hundreds, if they have
-/// led to it by chance. While many events are left, further `schedules` are therefore shrunk.
-fn search(shrinker: &mut Shrinker<'_>, events: Events, schedules: usize) {
-    search_schedule(shrinker, events);
-    for _ in 1..schedules {
-        if events(shrinker).len() <= MANY_EVENTS || !change_schedule(shrinker) {
-            return;
-        }
-        search_schedule(shrinker, events);
-    }
-}
-
-fn search_schedule(shrinker: &mut Shrinker<'_>, events: Events) {
+fn search(shrinker: &mut Shrinker<'_>, events: Events) {
     // A search that was interrupted continues with the events.
     if !Machine::of(&shrinker.plan).narrowed {
         if Machine::of(&shrinker.plan).is_ordinary() || make_ordinary(shrinker) {
@@ -72,17 +63,33 @@ fn search_schedule(shrinker: &mut Shrinker<'_>, events: Events) {
     shrinker.first_of(&plans);
 }
 
-/// Continues with the next schedule that fails.
-fn change_schedule(shrinker: &mut Shrinker<'_>) -> bool {
-    let plan = shrinker.plan.clone();
+/// Removing an event shifts all later ones. So a race that needs one context switch can seem to need hundreds, if they have
+/// led to it by chance. If many events are left, this shrinks the next schedule that fails instead, unless it fails otherwise.
+fn search_another_schedule(shrinker: &mut Shrinker<'_>, events: Events) {
+    if events(shrinker).len() <= MANY_EVENTS {
+        return;
+    }
+    let (plan, failed) = (shrinker.plan.clone(), shrinker.failed.clone());
     let candidate = |index| {
         let other = reschedule(plan.clone(), Fork::Boot, reseeded(plan.seed, 2, index));
         let machine = Machine { narrowed: true, ..Machine::of(&other) };
         other.on(machine)
     };
-    let gains = shrinker.gains();
-    shrinker.with_half(|shrinker| _ = shrinker.consider(MAX_SCHEDULES, 1, &candidate));
-    shrinker.gains() > gains
+    if shrinker.with_half(|shrinker| shrinker.consider(MAX_SCHEDULES, 1, &candidate)).is_none() {
+        return;
+    }
+    if is_same_failure(&failed.evidence.summary, &shrinker.failed.evidence.summary) {
+        search(shrinker, events);
+    } else {
+        shrinker.failed = failed;
+        shrinker.annotate(plan);
+    }
+}
+
+/// One test can fail in two ways. The goal has compared the source lines, if there are any. Otherwise only numbers may differ.
+fn is_same_failure(original: &str, other: &str) -> bool {
+    let words = |message: &str| message.replace(|letter: char| letter.is_ascii_digit(), "");
+    !source_lines(original).is_empty() || words(original) == words(other)
 }
 
 /// Continues on an ordinary machine if that fails with the same seed, or with two others. A single other one may have
@@ -145,7 +152,7 @@ fn remove_events(shrinker: &mut Shrinker<'_>, ids: Vec<u32>) {
 
 #[cfg(test)]
 mod tests {
-    use super::{Dimension, Machine, Plan, search};
+    use super::{Dimension, Machine, Plan, Shrinker, search, search_another_schedule};
     use crate::plan::Date;
     use crate::shrink::tests::{Stub, plan};
     use std::sync::atomic::{AtomicUsize, Ordering};
@@ -161,10 +168,18 @@ mod tests {
     type Fails<'a> = dyn Fn(&Plan, &[u32]) -> bool + Sync + 'a;
 
     fn shrunk(fails: &Fails<'_>) -> Machine {
-        shrunk_in(1, fails)
+        shrunk_then(fails, |_| {})
     }
 
-    fn shrunk_in(schedules: usize, fails: &Fails<'_>) -> Machine {
+    /// The failures in the second schedule have an empty message.
+    fn shrunk_twice(first_message: &str, fails: &Fails<'_>) -> Machine {
+        shrunk_then(fails, |shrinker| {
+            shrinker.failed.evidence.summary = first_message.to_owned();
+            search_another_schedule(shrinker, |shrinker| ids(&shrinker.plan));
+        })
+    }
+
+    fn shrunk_then(fails: &Fails<'_>, then: impl FnOnce(&mut Shrinker<'_>)) -> Machine {
         let whole = Plan { seed: 105, preemption: true, ..plan(1) };
         let whole = whole.clone().on(Machine::varied(&whole, Date::UNNAMED.next_noon()));
         assert!(fails(&whole, &ids(&whole)));
@@ -172,7 +187,8 @@ mod tests {
             &whole,
             &|plan| fails(plan, &ids(plan)).then_some(plan.duration),
             |shrinker| {
-                search(shrinker, |shrinker| ids(&shrinker.plan), schedules);
+                search(shrinker, |shrinker| ids(&shrinker.plan));
+                then(shrinker);
                 true
             },
         );
@@ -192,10 +208,11 @@ mod tests {
     fn a_failure_that_needs_most_events_keeps_only_their_dimension() {
         for schedules in [1, 2] {
             let trials = AtomicUsize::new(0);
-            let left = shrunk_in(schedules, &|_, ids| {
+            let fails = |_: &Plan, ids: &[u32]| {
                 trials.fetch_add(1, Ordering::Relaxed);
                 ids.len() > 95
-            });
+            };
+            let left = if schedules == 1 { shrunk(&fails) } else { shrunk_twice("", &fails) };
             assert!(left.narrowed && left.without(&[Dimension::Preemption]).is_ordinary());
             assert!(trials.into_inner() < 100 * schedules);
         }
@@ -209,13 +226,16 @@ mod tests {
             None => false,
         };
         assert_eq!(shrunk(&fails).events.unwrap().len(), 100);
-        assert_eq!(shrunk_in(2, &fails).events, Some(vec![7]));
+        for message in ["", "20", "a.c:21: slow"] {
+            assert_eq!(shrunk_twice(message, &fails).events, Some(vec![7]), "{message}");
+        }
+        assert_eq!(shrunk_twice("slow", &fails), shrunk(&fails));
     }
 
     #[test]
     fn a_failure_that_always_needs_most_events_gets_only_one_more_schedule() {
         let strategies = std::sync::Mutex::new(std::collections::BTreeSet::new());
-        let left = shrunk_in(2, &|plan, ids| {
+        let left = shrunk_twice("", &|plan, ids| {
             if ids.len() < 100 {
                 strategies.lock().unwrap().extend(Machine::of(plan).preemption);
             }
