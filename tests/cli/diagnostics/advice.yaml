@@ -35,6 +35,8 @@ files:
   pay: case $1 in 1) echo OK;; *) echo busy;; esac
   # The same bank, but it keeps its transfers.
   book: case $1 in 1) echo "a$2=\$((a$2 - 1)); a$3=\$((a$3 + 1))" >> ledger; echo OK;; *) echo busy;; esac
+  # A bank that accepts most transfers, and does not say what became of the others.
+  stalls: case $1 in 1) echo timeout;; *) echo "a$2=\$((a$2 - $1)); a$3=\$((a$3 + $1))" >> ledger; echo OK;; esac
   sums: touch ledger; . ./ledger; echo "[$((a1 + 99)),$((a2 + 99)),$((a3 + 99)),$((a4 + 99)),$((a5 + 99))]"
   # A lock that refuses odd owners.
   try: case $1 in *[13579]) echo false;; *) echo true;; esac
@@ -377,6 +379,17 @@ processes:
       settle: 0s
     script: run --exact -n 4
     advice: { in `refused`: ['{ command', '{ refused: busy, command'] }
+  - code: partly-checked
+    workload: |
+      target: { run: sleep 999, api: bank, client: { command: { transfer: 'sh stalls ${amount} ${from} ${to}', balances: 'sh sums' } } }
+      nodes: 1
+      operations: { transfer: 1 }
+      rate: [10/s, 40/s]
+      duration: 4s
+      faults: []
+      settle: 0s
+    script: run --exact -n 4
+    advice: { lower `duration`: [4s, 1s] }
   - code: durability-untested
     workload: |
       target: { run: sleep 999, client: { missing: none, command: { get: 'sh get ${key}', put: 'sh put ${key} ${value}' } } }
