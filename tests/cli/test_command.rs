@@ -51,6 +51,17 @@ fn pytest_names_its_tests_and_does_not_see_the_reports() {
     assert_eq!(names(home.path()), [".cache", "reports", "test_a.py"]);
 }
 
+#[test(slow, needs(Namespaces, PythonModule("pytest")))]
+fn a_message_of_pytest_names_the_tests_line_or_its_missing_fixture() {
+    let home = Home::new();
+    home.write("test_a.py", "def test_bad(): assert 1 == 2\ndef test_needy(db): pass\n");
+    let line = "test -n 1 --real-time --no-shrink -- /usr/bin/python3 -m pytest --full-trace";
+    let ended = home.uncached(line, &[]).code(1);
+    for message in ["\n  test_a.py:1: assert 1 == 2", "\n  fixture 'db' not found"] {
+        assert!(ended.out.contains(message), "{ended}");
+    }
+}
+
 fn shell(home: &Home, flags: &str, script: &str) -> Ended {
     home.uncached(&format!("test -n 2 --seed 1 --no-shrink {flags} --"), &[script])
 }

@@ -102,16 +102,20 @@ fn a_message_names_the_line_that_failed() {
         During handling of the above exception, another exception occurred:\n\n\
         Traceback (most recent call last):\n  File \"/a/t.py\", line 9, in test_b\n    check()\n  \
         File \"/lib/l.py\", line 4, in check\n    assert False\nAssertionError\n  a\n- b\n";
+    let setup = "Traceback (most recent call last):\n  File \"/a/t.py\", line 3, in setUp\n  \
+        File \"/lib/l.py\", line 4, in check\nKeyError\n";
+    let group = "  + Exception Group Traceback (most recent call last):\n  |   File \"/a/t.py\", line 5, in test_b\n  \
+        | ExceptionGroup: g\n  +-+--- 1 ---\n    | KeyError\n    +------\n";
+    let unittest = |traceback: &str| {
+        let rule = "=".repeat(70);
+        format!("{rule}\nFAIL: test_b (T)\n{traceback}\nRan 1 test in 0.0s\n\nFAILED (failures=1)")
+    };
     for (output, expected) in [
         (format!("=== RUN   TestA\n{log}--- FAIL: TestA (0.00s)\nFAIL"), "a_test.go:6: bad"),
         (format!("--- FAIL: TestA (0.00s)\n{log}FAIL"), "a_test.go:6: bad"),
-        (
-            format!(
-                "{}\nFAIL: test_b (T)\n{traceback}\nRan 1 test in 0.0s\n\nFAILED (failures=1)",
-                "=".repeat(70)
-            ),
-            "t.py:9: AssertionError",
-        ),
+        (unittest(traceback), "t.py:9: AssertionError"),
+        (unittest(setup), "t.py:3: KeyError"),
+        (unittest(group), "t.py:5: ExceptionGroup: g"),
     ] {
         assert_eq!(scan(&output).1.diagnosis().message.as_deref(), Some(expected), "{output}");
     }

@@ -18,7 +18,7 @@ pub(super) struct Unittest {
     /// The test whose traceback follows.
     failed: Option<String>,
     is_in_stack: bool,
-    /// The frame of that traceback that is in the test itself. Deeper ones may be in a library.
+    /// The frame of that traceback that is in the test itself, or else its first. Deeper ones may be in a library.
     place: Option<Frame>,
     /// Whether that traceback follows the one of an exception that the test has handled.
     is_chained: bool,
@@ -65,8 +65,13 @@ impl Reader for Unittest {
             events.push(TestEvent::Idle);
             *self = Unittest::default();
         } else if let Some(test) = &self.failed {
-            let is_own = |frame: &Frame| test.split(' ').next() == Some(frame.function());
-            self.place = python_frame(line).filter(is_own).or(self.place.take());
+            // A group of exceptions has a margin.
+            let line = line.strip_prefix("  | ").unwrap_or(line);
+            if let Some(frame) = python_frame(line)
+                && (self.place.is_none() || test.split(' ').next() == Some(frame.function()))
+            {
+                self.place = Some(frame);
+            }
             if std::mem::replace(&mut self.is_in_stack, line.starts_with("  ")) && !self.is_in_stack
             {
                 let place = self.place.take().map(|place| format!("{place}: ")).unwrap_or_default();

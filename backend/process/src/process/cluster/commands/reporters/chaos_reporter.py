@@ -32,12 +32,15 @@ class Reporter:
         if report.failed:
             crash = getattr(report.longrepr, "reprcrash", None)
             if crash:
-                # The first frame is that of the test. Deeper ones may be in a library.
-                frames = getattr(getattr(report.longrepr, "reprtraceback", None), "reprentries", None)
-                place = (frames and getattr(frames[0], "reprfileloc", None)) or crash
+                # The first frame in the test's file. Others may be in a library, or in pytest itself.
+                frames = getattr(getattr(report.longrepr, "reprtraceback", None), "reprentries", [])
+                places = filter(None, (getattr(frame, "reprfileloc", None) for frame in frames))
+                file = os.path.basename(report.location[0])
+                place = next((it for it in places if os.path.basename(it.path) == file), crash)
                 text = f"{os.path.basename(place.path)}:{place.lineno}: " + crash.message.split("\n")[0]
             else:
-                text = report.longreprtext.split("\n")[-1]
+                # A missing fixture has an `errorstring`.
+                text = getattr(report.longrepr, "errorstring", "").split("\n")[0] or report.longreprtext.split("\n")[-1]
             message = text[:1000].encode(errors="replace").decode()
         # An expected failure was executed.
         is_expected = report.skipped and report.when == "call" and hasattr(report, "wasxfail")
