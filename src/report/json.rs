@@ -410,6 +410,7 @@ fn remarks(finding: &Finding<'_>) -> Vec<String> {
     if let Some(shrunk) = finding.shrunk {
         all.extend_from_slice(&shrunk.cause);
         all.extend(words::reliability(shrunk));
+        all.extend(words::drift(finding));
     }
     all.extend(finding.verify_caveat());
     all.extend(finding.control.map(words::control));

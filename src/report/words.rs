@@ -6,6 +6,7 @@ use crate::record::{
 };
 use chaos::check::control::Cause;
 use chaos::diagnostic::Severity;
+use chaos::shrink::have_same_words;
 pub(crate) use chaos::story::words::{at, count, fault, grouped, note, role, span, status};
 use chaos::text;
 use chaos::vocabulary::Vocabulary;
@@ -172,7 +173,13 @@ pub(crate) fn shrunk(shrunk: &ShrunkRun) -> String {
     }
 }
 
-pub(super) fn other_symptom(shrunk: &ShrunkRun) -> Option<String> {
+/// How a counterexample fails differently from the run that it came from.
+pub(super) fn drift(finding: &Finding<'_>) -> Option<String> {
+    let (shrunk, original) = (finding.shrunk?, &finding.failure.summary);
+    // A finding has only the name of its test, which may fail in several ways.
+    if shrunk.is_test && !have_same_words(finding.summary(), original) {
+        return Some(format!("before shrinking, {}", text::one_line(original)));
+    }
     let symptom = text::one_line(shrunk.other_symptom.as_ref()?).to_lowercase();
     Some(format!(
         "the counterexample has another symptom than its run: {symptom}. That is usually the same bug"

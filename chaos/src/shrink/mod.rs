@@ -159,6 +159,12 @@ pub fn reproduce(plan: &Plan, goal: &Goal, trials: Trials<'_>) -> Shrunk {
     }
 }
 
+/// Whether the messages of two failed tests differ only in words with digits, such as counts, times and addresses.
+pub fn have_same_words(one: &str, other: &str) -> bool {
+    let is_plain = |word: &&str| !word.contains(|letter: char| letter.is_ascii_digit());
+    one.split_whitespace().filter(is_plain).eq(other.split_whitespace().filter(is_plain))
+}
+
 /// The plan without what is only known of exactly this plan.
 fn changeable(mut plan: Plan) -> Plan {
     if let Some(machine) = &mut plan.machine {

@@ -91,7 +91,7 @@ fn details(finding: &Finding<'_>) -> Html {
             (cause(&shrunk.cause))
             p { (words::shrunk(shrunk)) }
             @if let Some(reliability) = words::reliability(shrunk) { p { (with_code(&reliability)) } }
-            @if let Some(remark) = words::other_symptom(shrunk) { p.caveat { (remark) "." } }
+            @if let Some(remark) = words::drift(finding) { p.caveat { (remark) "." } }
             (steps(&shrunk.steps))
         }
         pre.command { code { (text::one_line(finding.replay())) } }

@@ -139,7 +139,7 @@ fn explanation(out: &mut String, finding: &Finding<'_>, end: &CampaignEnd) {
         if !shrunk.is_test || shrunk.unfinished || shrunk.exact != Some(true) {
             say(out, &words::shrunk(shrunk));
         }
-        for remark in words::reliability(shrunk).into_iter().chain(words::other_symptom(shrunk)) {
+        for remark in words::reliability(shrunk).into_iter().chain(words::drift(finding)) {
             say(out, &remark);
         }
         // Neither indented nor wrapped, so that they can be pasted into a workload.

@@ -50,6 +50,22 @@ fn failures_come_first_with_their_commands() {
 }
 
 #[test]
+fn a_test_that_fails_differently_after_shrinking_shows_both_messages() {
+    let summary = |message: &str| {
+        let mut end = sample::campaign();
+        let shrunk = &mut end.shrunk[0];
+        (shrunk.is_test, shrunk.summary) = (true, message.to_owned());
+        let out = tell(&[CampaignEvent::Ended(Box::new(end))]).1;
+        Vec::from_iter(out.split_whitespace()).join(" ")
+    };
+    let original = sample::runs(&sample::campaign())[3].violation().unwrap().summary.clone();
+    let out = summary("stock was lost");
+    let remark = format!("before shrinking, {original}");
+    assert!(out.contains("stock was lost") && out.contains(&remark), "{out}");
+    assert!(!summary(&format!("{original} 1.5s")).contains("before shrinking"));
+}
+
+#[test]
 fn an_id_is_provisional_until_its_faults_are_examined() {
     let mut end = sample::campaign();
     let mut failure = end.findings()[0].failure.clone();

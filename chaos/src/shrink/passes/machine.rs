@@ -4,7 +4,7 @@ use super::{MAX_SCHEDULES, Shrinker};
 use crate::experiment::vary::{Fork, reschedule};
 use crate::facts::machine_log::MachineLog;
 use crate::plan::{Dimension, Machine, Plan};
-use crate::shrink::reseeded;
+use crate::shrink::{have_same_words, reseeded};
 use crate::stack_trace::source_lines;
 use crate::story::machine::MANY_EVENTS;
 use std::time::Duration;
@@ -78,18 +78,14 @@ fn search_another_schedule(shrinker: &mut Shrinker<'_>, events: Events) {
     if shrinker.with_half(|shrinker| shrinker.consider(MAX_SCHEDULES, 1, &candidate)).is_none() {
         return;
     }
-    if is_same_failure(&failed.evidence.summary, &shrinker.failed.evidence.summary) {
+    // The goal has compared the source lines, if there are any.
+    let (original, other) = (&failed.evidence.summary, &shrinker.failed.evidence.summary);
+    if !source_lines(original).is_empty() || have_same_words(original, other) {
         search(shrinker, events);
     } else {
         shrinker.failed = failed;
         shrinker.annotate(plan);
     }
-}
-
-/// One test can fail in two ways. The goal has compared the source lines, if there are any. Otherwise only numbers may differ.
-fn is_same_failure(original: &str, other: &str) -> bool {
-    let words = |message: &str| message.replace(|letter: char| letter.is_ascii_digit(), "");
-    !source_lines(original).is_empty() || words(original) == words(other)
 }
 
 /// Continues on an ordinary machine if that fails with the same seed, or with two others. A single other one may have
