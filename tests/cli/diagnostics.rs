@@ -195,9 +195,11 @@ impl AdviceTable {
 #[test]
 fn the_table_of_advice_has_every_code_and_quotes_its_fix() {
     let table = AdviceTable::load();
-    let mut unlisted: BTreeMap<_, _> = CODES.iter().map(|code| (code.name, code.fix)).collect();
+    let fixes: BTreeMap<_, _> = CODES.iter().map(|code| (code.name, code.fix)).collect();
+    let mut unlisted = fixes.clone();
     for case in table.simulated.iter().chain(&table.processes) {
-        let fix = unlisted.remove(&*case.code).expect(&case.code);
+        let fix = fixes.get(&*case.code).expect(&case.code);
+        unlisted.remove(&*case.code);
         assert!(
             case.advice.keys().all(|quotation| fix.contains(quotation)),
             "{}: {fix}",

@@ -1,4 +1,4 @@
-# For each diagnostic, a case that prints it and the edits that follow its advice. `Case` in ../diagnostics.rs has the keys.
+# For each diagnostic, cases that print it and the edits that follow its advice. `Case` in ../diagnostics.rs has the keys.
 
 files:
   prelude: |
