@@ -184,7 +184,7 @@ pub(super) struct TestArgs {
     /// Run in real time, where failures do not reproduce
     #[arg(long)]
     pub(super) real_time: bool,
-    /// In real time, let the command write to the working directory itself, not to a private view of it
+    /// In real time, let the command change your files and reach your Unix sockets
     #[arg(long)]
     pub(super) write_through: bool,
     /// Print a line for every run, and every test in the table

@@ -29,7 +29,7 @@ use crate::record::{SavedFailure, ShrunkRun, Status};
 use crate::why::Finding;
 use chaos::check::{Outcome, foremost};
 use chaos::facts::capture::Capture;
-use chaos::facts::written::{self, Change, Written};
+use chaos::facts::written::{self, Change, Content, Written};
 use chaos::facts::{Recorded, compat};
 use chaos::plan::by_session;
 use chaos::plan::{PLAN_VERSION, Plan};
@@ -48,6 +48,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::fs;
 use std::io::{self, BufRead, BufReader, Take, Write};
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
 /// The version of all files but the plan, which has its own.
@@ -234,13 +235,20 @@ fn working_directory(folder: &Path, written: &Written) -> Result<(), FolderError
     let mut list = String::new();
     for (path, change) in &written.0 {
         let remark = match change {
-            Change::Content(bytes) => {
+            Change::Content(Content { bytes, is_private, .. }) => {
                 let file = folder.join(written::FOLDER).join(path);
                 file.parent().map_or(Ok(()), create)?;
-                fs::write(&file, bytes).map_err(refused(&file))?;
+                let mut options = fs::File::options();
+                options.write(true).create(true).truncate(true);
+                options.mode(if *is_private { 0o600 } else { 0o666 });
+                let saved = options.open(&file).and_then(|mut out| out.write_all(bytes));
+                saved.map_err(refused(&file))?;
                 format!("{} bytes", bytes.len())
             }
             Change::TooLarge(size) => format!("{size} bytes, too large to keep"),
+            Change::Withheld(size) => {
+                format!("{size} bytes, not kept because it has your own data")
+            }
             Change::Removed => "removed".to_owned(),
             Change::Directory => "a new or renamed directory".to_owned(),
             Change::Special => "a symbolic link, socket or FIFO, which is not kept".to_owned(),

@@ -81,7 +81,7 @@ fn a_command_may_name_a_program_in_tmp_and_a_hidden_file_is_explained() {
     fs::write(&config, "").unwrap();
     calm(&server.display().to_string(), "").chaos(&RUN).code(0);
     let ended = calm(&format!("{} {}", server.display(), config.display()), "").chaos(&RUN).code(2);
-    assert!(ended.words().contains(&format!("exact runs hide `{}`", config.display())), "{ended}");
+    assert!(ended.words().contains(&format!("runs do not see `{}`", config.display())), "{ended}");
 }
 
 #[test(slow, needs(Kernel, Program("redis-server")))]

@@ -49,7 +49,7 @@ fn carry_out(targets: &Targets) -> anyhow::Result<()> {
             (Report::Printed(version.unwrap_or_default().into_bytes()), Recording::default())
         }
         Task::Boot(spec, pause) => {
-            let arenas = enter(Isolation::Namespaces, None)?;
+            let arenas = enter(Isolation::Namespaces, None)?.with_user(order.user);
             allow_more_files().context("raise the limit on open files")?;
             if spec.target.server.is_some() && !spec.target.is_test() {
                 tune_memory(arenas.files()).context("configure the memory")?;

@@ -2,13 +2,13 @@
 //!
 //! The host's files are the machine's own, but nothing that is written reaches them: writes go into
 //! memory, and the kernel lets no other process mount the host's files. Temporary directories are
-//! [hidden](super::hidden).
+//! [hidden](HIDDEN).
 
-use super::hidden::HIDDEN;
 use super::opened::Opened;
 use super::protocol::Order;
 use chaos_backend_process::antithesis::{LIBRARY, LIBRARY_PATH};
 use chaos_backend_process::container::GUEST_FILES;
+use chaos_backend_process::process::HIDDEN;
 use chaos_backend_sys::process::set_env;
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
 use nix::sys::reboot::{RebootMode, reboot};

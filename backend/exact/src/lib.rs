@@ -30,7 +30,6 @@ mod coverage;
 mod environment;
 pub mod events;
 pub mod guest;
-mod hidden;
 mod host;
 mod inside;
 mod inventory;

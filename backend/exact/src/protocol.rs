@@ -19,6 +19,7 @@
 //! possible. A [`Run`] has only its head, and the rest follows by the [schedule](super::schedule).
 
 use super::chance::Chance;
+use chaos_backend_process::process::Account;
 use chaos_backend_process::process::cluster::{Change, Screen};
 use chaos_node::Nanos;
 use chaos_plan::facts::Recorded;
@@ -50,6 +51,9 @@ pub(super) struct Order {
     /// The host's directory with the images, unless the guest's root has them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) images: Option<PathBuf>,
+    /// The user who has started chaos, unless that is root or no test needs it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) user: Option<Account>,
     /// Whether the kernel reports packets. The guest must not know, or its run would differ.
     #[serde(skip)]
     pub(super) captures: bool,

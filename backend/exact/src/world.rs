@@ -6,7 +6,6 @@ mod order;
 mod run;
 
 use super::environment;
-use super::hidden::Visible;
 use super::host::Host;
 use super::inventory::Inventory;
 use super::kernel::Kernel;
@@ -24,6 +23,7 @@ use boot::{BootUse, Started};
 use chaos_backend_coverage::Collector;
 use chaos_backend_process::image::Store;
 use chaos_backend_process::process::Sizes;
+use chaos_backend_process::process::Visible;
 use chaos_node::Nanos;
 use chaos_os::sync::lock;
 use chaos_plan::facts::Recorded;
@@ -82,15 +82,10 @@ impl Exact {
         log::debug!("kernel {} on the CPUs {:?}", kernel.version, host.processors);
         // Runs take the last one, and the host names the likeliest to be idle first.
         let free = Mutex::new(host.processors.into_iter().rev().map(Cpu::new).collect());
-        let mut visible = Visible::default();
         // The kernel shows chaos itself as `/.chaos`.
         let own = env::current_exe().unwrap_or_default();
-        for program in programs.iter().filter(|program| **program != own) {
-            visible.add_file(program);
-        }
-        for directory in env::split_paths(environment::path()).chain(env::current_dir()) {
-            visible.add_directory(&directory);
-        }
+        let programs = programs.iter().filter(|program| **program != own);
+        let visible = Visible::new(programs, environment::path().as_ref());
         let (snapshots, breakdown) = (Snapshots::new(host.snapshots), OnceLock::new());
         let prefixes = Prefixes::default();
         Exact {

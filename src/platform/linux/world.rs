@@ -3,21 +3,23 @@
 use super::container::{Manifest, beyond_reach};
 use super::containers;
 use super::exact::{Exact, Host};
-use super::process::launcher::{Habits, LaunchError, launcher, storage, unsimulated};
+use super::process::launcher::{Habits, LaunchError, Launcher, launcher, storage, unsimulated};
 use super::process::{
-    Arenas, Isolation, Launchers, Load, MOST_SLOTS, Processes, Throttle, enter, enter_with_ids,
+    Arenas, Isolation, Launchers, Load, MOST_SLOTS, Processes, Throttle, Visible, enter,
+    enter_with_ids,
 };
 use crate::campaign::options::{IsolationOption, WorldOptions};
 use crate::campaign::{Blame, Failure, WorldNeeds, processors};
+use crate::targets::builtin;
 use anyhow::{Context, anyhow};
 use chaos::plan::TargetPlan;
 use chaos::targets::Targets;
 use chaos::workload::Workload;
 use chaos::world::{Storage, World, WorldKind};
 use std::collections::BTreeSet;
-use std::fs;
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
+use std::{env, fs};
 
 /// Chooses exact runs for workloads that need them.
 pub fn suit(
@@ -93,16 +95,32 @@ pub fn open_processes(
     Ok((Box::new(processes), folder))
 }
 
-/// Containers alone need no view, because their mounts are copies.
-fn protect_working_directory(arenas: &Arenas, targets: &[&TargetPlan]) -> Result<(), Failure> {
-    match arenas.protect_working_directory() {
-        Err(why) if !targets.iter().all(|target| target.is_self_contained()) => Err(anyhow!(
-            "runs cannot get a private view of the working directory, so they could change your files: {why}. \
-             Use exact runs (`chaos kernel`, then `--exact`), or work in a copy and add `--write-through`"
-        ))
-        .unavailable(),
-        _ => Ok(()),
+/// Whether its processes could change the host. Containers have copies of their mounts, and the built-in protocols only
+/// write to their disks.
+fn needs_view(target: &TargetPlan, launcher: &dyn Launcher) -> bool {
+    let is_built_in = !target.has_user_files()
+        && launcher.software().needs_namespaces().is_none()
+        && builtin().find(&target.name).is_some();
+    !is_built_in && !target.is_self_contained()
+}
+
+fn protect_host(arenas: &Arenas, launchers: &Launchers) -> Result<(), Failure> {
+    if !launchers.iter().any(|(target, launcher)| needs_view(target, &**launcher)) {
+        return Ok(());
     }
+    let programs = launchers.iter().flat_map(|(_, launcher)| launcher.software().programs());
+    let programs: Vec<_> = programs.chain(env::current_exe()).collect();
+    let mut visible = Visible::new(&programs, &env::var_os("PATH").unwrap_or_default());
+    for (target, _) in launchers {
+        visible.add_named(target);
+    }
+    let refused = |why| {
+        anyhow!(
+            "runs cannot get a private view of your files, so they could change them: {why}. \
+             Use exact runs (`chaos kernel`, then `--exact`), or work in a copy and add `--write-through`"
+        )
+    };
+    arenas.protect_host(visible).map_err(refused).unavailable()
 }
 
 /// The versions of the programs under test that are installed. Exact runs ask them in a guest.
@@ -185,8 +203,8 @@ impl WorldNeeds<'_> {
             ))
             .unavailable();
         }
-        if !self.options.write_through && self.systems.iter().any(|plan| plan.server.is_some()) {
-            protect_working_directory(&arenas, &self.systems)?;
+        if !self.options.write_through && arenas.loopback().is_none() {
+            protect_host(&arenas, &launchers)?;
         }
         for (_, launcher) in &launchers {
             launcher.install().context("cannot unpack the images").unavailable()?;

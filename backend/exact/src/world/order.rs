@@ -3,10 +3,9 @@
 use super::Exact;
 use crate::chance::Chance;
 use crate::environment;
-use crate::hidden::Visible;
 use crate::protocol::{Order, Task, Time};
 use crate::root::Root;
-use chaos_backend_process::process::Sizes;
+use chaos_backend_process::process::{Account, Sizes, Visible};
 use chaos_plan::plan::{self, ClusterSpec, Date, Plan, TargetPlan};
 use chaos_property::Execution;
 use std::env;
@@ -31,6 +30,8 @@ impl Exact {
             folder: env::current_dir().ok().filter(|_| sees_host).unwrap_or_else(|| "/".into()),
             visible: if sees_host { self.visible(target).into_paths() } else { Vec::new() },
             images: target.filter(|_| sees_host).and_then(|it| self.root(it)).map(Root::images),
+            user: Account::current()
+                .filter(|_| sees_host && target.is_some_and(TargetPlan::has_test_command)),
             captures: false,
             task,
         }
@@ -39,26 +40,15 @@ impl Exact {
     fn visible(&self, target: Option<&TargetPlan>) -> Visible {
         let mut visible = self.visible.clone();
         if let Some(target) = target {
-            let variables = environment::variables(Some(target));
-            visible.add_named(target, variables.iter().map(|(_, value)| value));
+            visible.add_named(target);
         }
         visible
     }
 
-    /// If a cluster never served and complains of a path that only the host has, says why.
+    /// See [`Visible::explain`].
     pub(super) fn name_hidden_path(&self, target: &TargetPlan, execution: &mut Execution) {
-        let trouble = execution.trouble.as_mut().filter(|_| !target.has_containers());
-        let (None, Some(trouble)) = (execution.phases.ready, trouble) else {
-            return;
-        };
-        let visible = self.visible(Some(target));
-        let mut logs = execution.nodes.iter().map(|node| &node.stderr);
-        if let Some(path) = logs.find_map(|log| visible.first_hidden(log)) {
-            *trouble = format!(
-                "exact runs hide `{}`, like most of /tmp, /run and /var/tmp: move it, or add its \
-                 directory to PATH; {trouble}",
-                path.display()
-            );
+        if execution.trouble.is_some() {
+            self.visible(Some(target)).explain(target, execution);
         }
     }
 }

@@ -25,8 +25,8 @@ pub use manifest::{
     Check, Condition, Container, Lifecycle, Limits, Manifest, Mount, Restart, Source,
 };
 pub use pin::{PinError, Sources, pin};
-pub(crate) use trees::overlay;
 pub use trees::{GUEST_FILES, Mounted, Trees};
+pub(crate) use trees::{directory_like, open_path, overlay, owner_like};
 pub use ulimits::beyond_reach;
 
 /// Where each container finds its name server, as under Docker.

@@ -105,7 +105,7 @@ fn mount_kernel(root: &Path) -> anyhow::Result<()> {
 impl Builder<'_> {
     fn overlay(&self, lower: &Path, changes: &Path, place: &Path) -> io::Result<()> {
         fs::create_dir_all(place)?;
-        overlay(lower, changes, place, self.ids, false)?;
+        overlay(lower, changes, place, self.ids, "")?;
         // On a full disk the kernel mounts it read-only, and it would stay so.
         let is_read_only = statvfs(place)?.flags().contains(FsFlags::ST_RDONLY);
         if is_read_only { Err(io::ErrorKind::StorageFull.into()) } else { Ok(()) }

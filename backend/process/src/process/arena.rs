@@ -4,12 +4,14 @@
 //! again. So each network is used over and over: an [`Arena`] is a lease of one of the [`Slot`]s
 //! that [`Arenas`] keeps.
 
+use super::account::Account;
 use super::fork_server::Forking;
 use super::namespaces::{NamespaceThread, Netns, own_network};
-use super::node::{Base, Body, NodeCommand, NodeProcess, start};
+use super::node::{Base, Body, Confinement, NodeCommand, NodeProcess, start};
 use super::rewiring::Rewiring;
 use super::stderr::StderrThread;
-use super::view::{View, WorkingDirectory};
+use super::view::{Layout, View, Visible};
+use super::volumes::share_mounts;
 use super::wire;
 use crate::host::true_time;
 use chaos_backend_switch::addresses::{
@@ -19,19 +21,25 @@ use chaos_backend_switch::middlebox::{Middlebox, SharedLocalhost};
 use chaos_backend_switch::relay::{RelayThread, Relays};
 use chaos_backend_switch::rtnl::Rtnl;
 use chaos_backend_switch::switch::{Port, SharedLinks, Switch};
+use chaos_backend_sys::isolate::protect_host;
 use chaos_network::{Endpoint, Links};
 use chaos_node::{Nanos, NodeId, Options};
 use chaos_os::sync::lock;
 use chaos_plan::facts::capture::Capture;
+use chaos_plan::facts::written::Written;
+use chaos_plan::plan::TargetPlan;
+use chaos_property::Execution;
 use chaos_system::Place;
+use nix::mount::{MsFlags, mount};
 use socket2::{Domain, Protocol, Socket, Type};
 use std::collections::BTreeMap;
-use std::fs;
-use std::io;
 use std::net::{Ipv4Addr, SocketAddr, TcpStream};
+use std::os::unix::fs::chown;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::{fs, io, thread};
+use tokio::sync::oneshot;
 
 /// A pool of arenas. Cloning it is cheap.
 #[derive(Clone, Debug)]
@@ -55,6 +63,7 @@ pub struct Arena {
     hosts: OnceLock<PathBuf>,
     /// The nodes that run in the network of another one, each with that node.
     sidecars: BTreeMap<NodeId, NodeId>,
+    view: Option<View>,
 }
 
 /// Why there is no arena.
@@ -82,8 +91,10 @@ struct Pool {
     stderr: Arc<StderrThread>,
     slots: Mutex<Slots>,
     runs: AtomicU32,
-    /// Set if each run gets a private view of it.
-    working_directory: OnceLock<WorkingDirectory>,
+    /// Set if each run gets a private view of the host's files.
+    views: OnceLock<(Arc<Layout>, Visible)>,
+    /// The user who has started chaos, unless that is root.
+    caller: OnceLock<Account>,
     /// Dropped last: it removes the nodes' files.
     base: Arc<Base>,
 }
@@ -128,9 +139,8 @@ impl Arenas {
         };
         let (launcher, stderr) = (NamespaceThread::start(pids)?, StderrThread::start()?);
         let (slots, runs, base) = (Mutex::default(), AtomicU32::new(0), Arc::new(base));
-        let (forking, working_directory) = (Mutex::default(), OnceLock::new());
-        let pool =
-            Pool { network, forking, launcher, stderr, slots, runs, working_directory, base };
+        let (forking, views, caller) = (Mutex::default(), OnceLock::new(), OnceLock::new());
+        let pool = Pool { network, forking, launcher, stderr, slots, runs, views, caller, base };
         Ok(Arenas { pool: Arc::new(pool) })
     }
 
@@ -146,15 +156,43 @@ impl Arenas {
         &self.pool.base.files
     }
 
-    /// Gives each later run a private view of the working directory.
+    /// Lets tests run as this user.
+    #[must_use]
+    pub fn with_user(self, caller: Option<Account>) -> Arenas {
+        if let Some(caller) = caller {
+            self.pool.caller.get_or_init(|| caller);
+        }
+        self
+    }
+
+    /// Keeps each later run from changing the host or reaching its sockets.
     ///
     /// # Errors
-    /// If the kernel cannot mount one.
-    pub fn protect_working_directory(&self) -> io::Result<()> {
-        let memory = self.pool.base.memory.ok_or(io::ErrorKind::Unsupported)?;
-        let directory = WorkingDirectory::open(memory, self.files())?;
-        self.pool.working_directory.get_or_init(|| directory);
+    /// If the kernel cannot mount a view.
+    pub fn protect_host(&self, visible: Visible) -> io::Result<()> {
+        let Base { memory, files, scratch, .. } = &*self.pool.base;
+        let memory = memory.ok_or(io::ErrorKind::Unsupported)?;
+        // chaos mounts some files of a run after its view exists.
+        if files != memory {
+            mount(Some(files), files, None::<&str>, MsFlags::MS_BIND, None::<&str>)?;
+        }
+        share_mounts(files)?;
+        let layout = Layout::of_host(&visible, &[memory, files], scratch)?;
+        self.pool.launcher.run(protect_host)?;
+        self.pool.views.get_or_init(|| (Arc::new(layout), visible));
         Ok(())
+    }
+
+    /// What the views of runs have, if runs get views.
+    pub(super) fn layout(&self) -> Option<&Layout> {
+        self.pool.views.get().map(|(layout, _)| &**layout)
+    }
+
+    /// See [`Visible::explain`].
+    pub(super) fn name_hidden_path(&self, target: &TargetPlan, execution: &mut Execution) {
+        if let Some((_, visible)) = self.pool.views.get() {
+            visible.explain(target, execution);
+        }
     }
 
     /// Why nodes share the loopback device, if they do.
@@ -204,6 +242,7 @@ impl Arenas {
             rewiring,
             hosts,
             sidecars: BTreeMap::new(),
+            view: None,
         };
         prepared.map_err(ArenaError::system("make the nodes' folders"))?;
         arena.relays = arena.relay().map_err(ArenaError::system("relay between nodes"))?;
@@ -416,9 +455,36 @@ impl Arena {
         &self.pool.base.files
     }
 
-    /// A new view of the working directory, if that is protected.
-    pub(super) fn view(&self) -> io::Result<Option<View>> {
-        self.pool.working_directory.get().map(WorkingDirectory::view).transpose()
+    /// Gives the processes of this run a private view of the host's files, if the pool protects those.
+    pub(super) async fn create_view(&mut self) -> io::Result<()> {
+        let Some((layout, _)) = self.pool.views.get() else { return Ok(()) };
+        let (layout, (created, view)) = (layout.clone(), oneshot::channel());
+        let own = [self.pool.folder(self.slot().number), self.pool.shared()];
+        thread::Builder::new().spawn(move || created.send(View::create(layout, &own)).is_ok())?;
+        self.view = Some(view.await.map_err(io::Error::other)??);
+        Ok(())
+    }
+
+    /// What the run has changed in the working directory of its view.
+    pub(super) fn written(&self) -> Written {
+        self.view.as_ref().map(View::written).unwrap_or_default()
+    }
+
+    /// Where chaos finds what this run's processes have at an absolute path.
+    pub(super) fn locate(&self, path: &Path) -> PathBuf {
+        self.view.as_ref().map_or_else(|| path.to_owned(), |view| view.locate(path))
+    }
+
+    /// Lets processes that are [`User::Caller`](super::User::Caller) write in a directory of the run.
+    pub(super) fn give_to_caller(&self, directory: &Path) -> io::Result<()> {
+        match self.pool.caller.get() {
+            Some(caller) if !caller.is_tester => chown(directory, Some(caller.user), None),
+            _ => Ok(()),
+        }
+    }
+
+    fn confinement(&self, hosts: Option<PathBuf>) -> Confinement {
+        Confinement { hosts, view: self.view.clone(), caller: self.pool.caller.get().cloned() }
     }
 
     /// The node's files: empty when the arena is acquired, kept when the node is killed.
@@ -544,21 +610,16 @@ impl Arena {
 
     fn exec(&self, node: NodeId, command: NodeCommand, folder: PathBuf) -> io::Result<NodeProcess> {
         let (pool, own) = (self.pool.clone(), self.home(node));
-        let hosts = self.hosts(node);
+        let confinement = self.confinement(self.hosts(node));
         self.pool.launcher.run(move || match (&pool.base.home, own) {
             (Some(home), Some(own)) => {
                 own.enter()?;
-                let process = start(
-                    &command,
-                    &folder,
-                    hosts.as_deref(),
-                    &pool.stderr,
-                    Some((&pool.base, own)),
-                );
+                let process =
+                    start(&command, &folder, &confinement, &pool.stderr, Some((&pool.base, own)));
                 home.enter()?;
                 process
             }
-            _ => start(&command, &folder, None, &pool.stderr, None),
+            _ => start(&command, &folder, &confinement, &pool.stderr, None),
         })
     }
 
@@ -591,11 +652,11 @@ impl Arena {
     ) -> io::Result<NodeProcess> {
         let (command, pool) = (command.clone(), self.pool.clone());
         let folder = command.folder.clone().unwrap_or_else(|| self.files().to_owned());
-        let hosts = self.hosts.get().cloned();
+        let confinement = self.confinement(self.hosts_of_clients());
         let process = self.pool.launcher.run(move || {
             network.iter().try_for_each(|network| network.enter())?;
             let own = network.clone().or(pool.base.home.clone()).map(|own| (&pool.base, own));
-            let process = start(&command, &folder, hosts.as_deref(), &pool.stderr, own);
+            let process = start(&command, &folder, &confinement, &pool.stderr, own);
             network.and(pool.base.home.as_ref()).map_or(Ok(()), |home| home.enter())?;
             process
         })?;

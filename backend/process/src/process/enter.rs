@@ -1,5 +1,6 @@
 //! Prepares the tester's own process, before anything else happens in it.
 
+use super::account::Account;
 use super::arena::Arenas;
 use super::cleanup::Watchdog;
 use super::doctor::remedy;
@@ -9,6 +10,7 @@ use super::node::Base;
 use crate::host::true_time;
 use chaos_backend_sys::process::thread_count;
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
+use rustix::fs::{XattrFlags, setxattr};
 use serde::{Deserialize, Serialize};
 use std::fs::DirBuilder;
 use std::io;
@@ -75,6 +77,7 @@ fn enter_mapped(
         return Err(EnterError::Threads(threads));
     }
     raise_file_limit();
+    let caller = Account::current();
     let memory = match isolation {
         Isolation::Loopback => Err("it was asked for".to_owned()),
         Isolation::Namespaces => Ok(enter_namespaces(ids)?),
@@ -86,10 +89,19 @@ fn enter_mapped(
         _ => new_folder(data_dir)?,
     };
     let (memory, loopback) = (memory.as_ref().ok().copied(), memory.err());
-    let watchdog = Watchdog::start(loopback.is_none(), on_disk.then_some(files.as_path()))?;
+    // An overlay in a user namespace needs attributes that a tmpfs lacks before Linux 6.6.
+    let has_attributes = |memory| setxattr(memory, "user.chaos", b"", XattrFlags::empty()).is_ok();
+    let views = match memory {
+        Some(memory) if caller.is_none() || has_attributes(memory) => memory.to_owned(),
+        _ if on_disk => files.clone(),
+        _ => new_folder(None)?,
+    };
+    let temporary = [&files, &views].into_iter().find(|folder| Some(folder.as_path()) != memory);
+    let watchdog = Watchdog::start(loopback.is_none(), temporary.map(PathBuf::as_path))?;
     DirBuilder::new().recursive(true).mode(0o700).create(&files)?;
     let home = loopback.is_none().then(Netns::current).transpose()?.map(Arc::new);
-    Ok(Arenas::new(Base { watchdog, files, memory, home }, loopback)?)
+    let base = Base { watchdog, files, memory, scratch: views.join("views"), home };
+    Ok(Arenas::new(base, loopback)?.with_user(caller))
 }
 
 fn enter_namespaces(ids: Option<&Mapping>) -> Result<&'static Path, EnterError> {

@@ -36,6 +36,7 @@
 //! to nodes directly, a connection through a cut still opens (and carries nothing), and a process
 //! that left its node's process group is not found.
 
+mod account;
 mod arena;
 mod cleanup;
 #[cfg_attr(not(target_arch = "x86_64"), path = "no_clocks.rs")]
@@ -71,6 +72,7 @@ mod view;
 mod volumes;
 mod wire;
 
+pub use account::{Account, User};
 pub use arena::{Arena, ArenaError, Arenas};
 pub use chaos_backend_switch::addresses::{Addresses, MOST_SLOTS};
 pub use chaos_backend_sys::waits::Waits;
@@ -89,6 +91,6 @@ pub use sizes::Sizes;
 pub use syncs::{Sync, Syncs};
 pub use throttle::Throttle;
 pub use usage::cpu_time;
-pub use view::View;
+pub use view::{HIDDEN, Visible};
 pub(crate) use volumes::{OVERLAY_WORK, mke2fs};
 pub use volumes::{Volume, share_mounts};

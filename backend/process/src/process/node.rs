@@ -5,6 +5,7 @@
 //! another process as soon as the kernel has reported the end of the first (`wait4`). So the group
 //! is killed while its dead leader still holds the number, and gets no signal after that.
 
+use super::account::{Account, User};
 use super::cleanup::Watchdog;
 use super::family::family;
 use super::namespaces::Netns;
@@ -12,7 +13,8 @@ use super::stat::cpu_of;
 use super::stderr::{StderrThread, Tail, set_nonblocking};
 use super::syncs::{Syncs, intercept};
 use super::terminal;
-use chaos_backend_sys::isolate::{CoveredThread, cover, isolate};
+use super::view::View;
+use chaos_backend_sys::isolate::{ThreadMounts, assume, cover, isolate};
 use chaos_backend_sys::process::{control_terminal, die_with_parent, reap};
 use chaos_node::Nanos;
 use chaos_os::sync::lock;
@@ -38,6 +40,8 @@ pub(super) struct Base {
     pub(super) files: PathBuf,
     /// A file system in memory that only this process sees, if there are namespaces.
     pub(super) memory: Option<&'static Path>,
+    /// Where views keep their changes. It does not exist at first.
+    pub(super) scratch: PathBuf,
     /// The network namespace of the tester and of all clients, if there are namespaces.
     pub(super) home: Option<Arc<Netns>>,
 }
@@ -53,6 +57,7 @@ pub struct NodeCommand {
     /// Its working directory: the node's folder by default.
     pub folder: Option<PathBuf>,
     pub kind: Kind,
+    pub user: User,
     /// Whether its syncs wait for the tester: see [`NodeProcess::take_syncs`].
     pub intercepted: bool,
     /// Whether it has [cgroup files](crate::container::cgroup). Its syncs must then be taken, too.
@@ -75,6 +80,7 @@ impl NodeCommand {
             env,
             folder: None,
             kind,
+            user: User::Root,
             intercepted: false,
             has_cgroup_files: false,
             has_terminal: false,
@@ -91,10 +97,7 @@ pub enum Kind {
     Hosted,
     /// It was not written for chaos. It gets an IPC namespace and an empty `/dev/shm` of its own,
     /// and everything that it prints is on its standard output.
-    System {
-        /// It believes to be an ordinary user.
-        ordinary_user: bool,
-    },
+    System,
     /// It isolates itself, and everything that it prints is on its standard output.
     Container,
     /// It is a client, which reads requests from its standard input.
@@ -152,22 +155,34 @@ struct Ended {
     cpu: Nanos,
 }
 
+/// What a process gets from its run.
+#[derive(Clone, Debug)]
+pub(super) struct Confinement {
+    /// The file that it sees as `/etc/hosts`.
+    pub(super) hosts: Option<PathBuf>,
+    pub(super) view: Option<View>,
+    /// The user who has started chaos, unless that is root.
+    pub(super) caller: Option<Account>,
+}
+
 /// Starts the program, in the namespaces that the calling thread gives to its children: `home` is
 /// that of the network.
 pub(super) fn start(
     command: &NodeCommand,
     folder: &Path,
-    hosts: Option<&Path>,
+    Confinement { hosts, view, caller }: &Confinement,
     stderr: &StderrThread,
     home: Option<(&Arc<Base>, Arc<Netns>)>,
 ) -> io::Result<NodeProcess> {
+    let view = if command.kind == Kind::Container { None } else { view.as_ref() };
+    let _in_view = view.map(View::enter).transpose()?;
     let mut builder = Command::new(&command.program);
     builder.args(&command.args).env_clear().envs(command.env.iter().cloned());
     builder.current_dir(folder);
     let (stdout, output) = io::pipe()?;
     let (errors, error_output) = match command.kind {
         Kind::Hosted | Kind::Client => io::pipe().map(|(errors, output)| (Some(errors), output))?,
-        Kind::System { .. } | Kind::Container | Kind::Driver | Kind::Terminal { .. } => {
+        Kind::System | Kind::Container | Kind::Driver | Kind::Terminal { .. } => {
             (None, output.try_clone()?)
         }
     };
@@ -187,24 +202,22 @@ pub(super) fn start(
         let terminal = options.open(format!("/dev/pts/{number}"))?;
         builder.stdin(terminal.try_clone()?).stdout(terminal.try_clone()?).stderr(terminal);
         control_terminal(&mut builder);
-        isolate(&mut builder, false, hosts);
     } else {
         builder.process_group(0);
     }
     if home.is_none() {
         die_with_parent(&mut builder);
     }
-    match command.kind {
-        Kind::System { ordinary_user } => isolate(&mut builder, ordinary_user, hosts),
-        Kind::Driver => isolate(&mut builder, false, hosts),
-        _ => {}
+    if matches!(command.kind, Kind::System | Kind::Driver | Kind::Terminal { .. }) {
+        isolate(&mut builder, hosts.as_deref(), view.is_some_and(View::is_root));
     }
     // A client may start for each operation, so it should not cost a copy of the tester.
     let is_covered_early = command.kind == Kind::Client && !command.binds.is_empty();
-    let covered = is_covered_early.then(|| CoveredThread::new(&command.binds).ok()).flatten();
+    let covered = is_covered_early.then(|| ThreadMounts::covered(&command.binds).ok()).flatten();
     if covered.is_none() && !command.binds.is_empty() {
         cover(&mut builder, &command.binds, folder);
     }
+    assume(&mut builder, command.user.identity(caller.as_ref()));
     let (syncs, statfs) = (command.intercepted, command.has_cgroup_files);
     let syncs = (syncs || statfs).then(|| intercept(&mut builder, syncs, statfs)).transpose()?;
     let mut child = builder.spawn()?;

@@ -225,6 +225,6 @@ fn command(context: &Context, Question { node, words, .. }: &Question) -> io::Re
     Ok(NodeCommand {
         args: args.iter().map(OsString::from).collect(),
         env: env.chain([("PATH".into(), std::env::var_os("PATH").unwrap_or_default())]).collect(),
-        ..NodeCommand::new(find_program(program)?, Kind::System { ordinary_user: false })
+        ..NodeCommand::new(find_program(program)?, Kind::System)
     })
 }

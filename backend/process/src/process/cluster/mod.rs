@@ -35,11 +35,11 @@ pub use overtime::Overtime;
 pub use phases::checkpoints::{Change, Host};
 
 use crate::process::launcher::Launcher;
-use crate::process::{Arenas, Recording};
+use crate::process::{Arena, Arenas, Recording};
 use chaos_backend_switch::addresses::local_ports;
 use chaos_plan::facts::Recorded;
 use chaos_plan::plan::{ClusterSpec, Plan};
-use chaos_property::{Execution, given_up};
+use chaos_property::given_up;
 use chaos_run::world::WorldKind;
 use phases::{boot, ending, run};
 use std::rc::Rc;
@@ -65,17 +65,34 @@ pub(super) async fn execute_with(
     limit: Option<Duration>,
     overtime: Rc<Overtime>,
 ) -> (Recorded, Recording) {
+    let sparing = arenas.layout().filter(|layout| layout.may_copy_more());
+    let first = execute_once(plan, arenas, launcher.clone(), limit, overtime.clone()).await;
+    // An error that the view has caused is not the program's fault.
+    if sparing.is_some_and(|layout| layout.copies_more_after(&first.0)) {
+        return execute_once(plan, arenas, launcher, limit, overtime).await;
+    }
+    first
+}
+
+async fn execute_once(
+    plan: &Plan,
+    arenas: &Arenas,
+    launcher: Arc<dyn Launcher>,
+    limit: Option<Duration>,
+    overtime: Rc<Overtime>,
+) -> (Recorded, Recording) {
     let spec = ClusterSpec::of(plan);
-    let arena = match arenas.acquire_with(
-        spec.links(),
-        launcher.fixed_addresses(&spec),
-        local_ports(&spec),
-    ) {
+    let acquire = async {
+        let (fixed, local) = (launcher.fixed_addresses(&spec), local_ports(&spec));
+        let arena = arenas.acquire_with(spec.links(), fixed, local);
+        let mut arena = arena.map_err(|error| error.to_string())?;
+        let created = arena.create_view().await;
+        created.map_err(|error| format!("cannot make a private view of your files: {error}"))?;
+        Ok(arena)
+    };
+    let arena: Arena = match acquire.await {
         Ok(arena) => arena,
-        Err(error) => {
-            let trouble = Some(error.to_string());
-            return (Execution { trouble, ..Execution::default() }.into(), Recording::default());
-        }
+        Err(reason) => return (Recorded::inconclusive(reason), Recording::default()),
     };
     // Rust nodes send many packets, and the simulator shows their messages better.
     if launcher.software().needs_namespaces().is_some() {
@@ -97,5 +114,7 @@ pub(super) async fn execute_with(
         ended = work => ended,
     };
     ended.unwrap_or_else(|reason| cluster.inconclusive(reason));
-    ending::finish(cluster, plan, driver)
+    let (mut execution, recording) = ending::finish(cluster, plan, driver);
+    arenas.name_hidden_path(&plan.target, &mut execution);
+    (execution, recording)
 }

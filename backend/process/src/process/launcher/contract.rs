@@ -5,7 +5,7 @@ use super::consoles::Consoles;
 use super::link::Link;
 use crate::container::cgroup::Used;
 use crate::container::{Lifecycle, Manifest, Mounted};
-use crate::process::{Arena, NodeCommand, View};
+use crate::process::{Arena, NodeCommand};
 use chaos_network::Sent;
 use chaos_node::behaviour::Probe;
 use chaos_node::{Nanos, NodeId, Observation, Profile};
@@ -261,20 +261,11 @@ pub struct Site {
     pub consoles: RefCell<Consoles>,
     pub client_costs: Rc<Cell<ClientCosts>>,
     pub arena: Arena,
-    /// After the arena, which kills the processes that use it.
-    pub view: Option<View>,
     /// n1 first.
     pub places: Vec<Place>,
 }
 
 impl Site {
-    /// Lets a command start in the working directory, as this run sees it.
-    pub fn in_working_directory(&self, mut command: NodeCommand) -> NodeCommand {
-        command.folder = std::env::current_dir().ok();
-        command.binds.extend(self.view.iter().flat_map(|view| view.binds.clone()));
-        command
-    }
-
     pub fn place(&self, node: NodeId) -> &Place {
         &self.places[usize::from(node.0) - 1]
     }

@@ -80,11 +80,12 @@ pub(super) fn on_host(
     ];
     let own =
         software.environment(place).into_iter().map(|(name, value)| (name.into(), value.into()));
-    site.in_working_directory(NodeCommand {
+    NodeCommand {
+        folder: std::env::current_dir().ok(),
         args: words.iter().skip(1).map(Into::into).collect(),
         env: usual.into_iter().map(|(name, value)| (name.into(), value)).chain(own).collect(),
         ..NodeCommand::new(find_program(program).unwrap_or_else(|_| program.into()), kind)
-    })
+    }
 }
 
 /// The launcher of a target.

@@ -50,12 +50,13 @@ pub(super) fn command(site: &Site, node: NodeId, process: &Process) -> io::Resul
     let usual = [("PATH", path.as_os_str()), ("HOME", drive), ("TMPDIR", drive)];
     let usual = usual.into_iter().map(|(name, value)| (name.into(), value.to_owned()));
     let own = process.env.iter().map(|(name, value)| (name.into(), value.into()));
-    Ok(site.in_working_directory(NodeCommand {
+    Ok(NodeCommand {
+        folder: std::env::current_dir().ok(),
         args: process.args.iter().map(Into::into).collect(),
         env: usual.chain(own).collect(),
         binds: hosts(site),
         ..NodeCommand::new(find_program(&process.program)?, Kind::Client)
-    }))
+    })
 }
 
 /// The mount that lets a client resolve the names of nodes.

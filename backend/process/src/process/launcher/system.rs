@@ -7,7 +7,7 @@ use super::program::ClientProgram;
 use super::runner::{hosts, runner};
 use crate::antithesis;
 use crate::process::python_coverage;
-use crate::process::{Kind, NodeCommand, find_program, line_buffering};
+use crate::process::{Kind, NodeCommand, User, find_program, line_buffering};
 use chaos_checker::{Event, EventType};
 use chaos_client::INITIAL_STATE;
 use chaos_node::behaviour::{Api, Probe};
@@ -57,19 +57,19 @@ impl Installed {
         })
     }
 
-    fn command(&self, site: &Site, place: &Place, process: &Process, kind: Kind) -> NodeCommand {
+    fn command(&self, place: &Place, process: &Process, kind: Kind) -> NodeCommand {
         let folder = place.data.as_os_str();
         let path = std::env::var_os("PATH").unwrap_or_default();
         let usual = [("PATH", path.as_os_str()), ("HOME", folder), ("TMPDIR", folder)];
         let usual = usual.into_iter().map(|(name, value)| (name.into(), value.to_owned()));
         let own = process.env.iter().map(|(name, value)| (name.into(), value.into()));
         let known = self.programs.get(&process.program).cloned();
-        let command = NodeCommand {
+        NodeCommand {
+            folder: process.beside_chaos.then(std::env::current_dir).and_then(Result::ok),
             args: process.args.iter().map(OsString::from).collect(),
             env: usual.chain(own).collect(),
             ..NodeCommand::new(known.unwrap_or_else(|| PathBuf::from(&process.program)), kind)
-        };
-        if process.beside_chaos { site.in_working_directory(command) } else { command }
+        }
     }
 }
 
@@ -104,15 +104,9 @@ impl Launcher for Installed {
             }
             process.env.extend(env);
         }
-        let kind = Kind::System { ordinary_user: launch.ordinary_user };
-        Ok((
-            launch
-                .processes
-                .iter()
-                .map(|process| self.command(site, place, process, kind))
-                .collect(),
-            launch.delay,
-        ))
+        let user = if launch.ordinary_user { User::Ordinary } else { User::Root };
+        let command = |process| NodeCommand { user, ..self.command(place, process, Kind::System) };
+        Ok((launch.processes.iter().map(command).collect(), launch.delay))
     }
 
     fn probing(&self) -> Probing {
@@ -270,7 +264,7 @@ impl Software for Installed {
                 &antithesis::directory(place),
                 antithesis::Writer::Node,
             ));
-            let mut command = self.command(site, place, &process, Kind::Client);
+            let mut command = self.command(place, &process, Kind::Client);
             command.binds.extend(hosts(site));
             let hints = site
                 .spec

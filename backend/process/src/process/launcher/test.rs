@@ -25,7 +25,8 @@ impl Launcher for Test {
     }
 
     fn prepare(&self, site: &mut Site) -> io::Result<()> {
-        fs::create_dir(beside(site, "empty"))
+        fs::create_dir(beside(site, "empty"))?;
+        site.arena.give_to_caller(&beside(site, "empty"))
     }
 
     fn groups(&self, _: &ClusterSpec) -> Vec<Group> {
@@ -33,19 +34,14 @@ impl Launcher for Test {
     }
 
     fn exec(&self, site: &Site, _: NodeId, words: &[String]) -> Option<NodeCommand> {
-        let mut command = super::on_host(
-            &self.system,
-            site,
-            NodeId(1),
-            words,
-            Kind::System { ordinary_user: false },
-        );
+        let mut command = super::on_host(&self.system, site, NodeId(1), words, Kind::System);
         let here = command.folder.clone()?;
         command
             .env
             .extend(self.plan.variables.iter().map(|(name, value)| (name.into(), value.into())));
         let hidden = self.plan.hide.iter().filter_map(|path| here.join(path).canonicalize().ok());
-        let hidden = hidden.filter(|path| path.is_dir() && !here.starts_with(path));
+        let hidden =
+            hidden.filter(|path| site.arena.locate(path).is_dir() && !here.starts_with(path));
         command.binds.extend(hidden.map(|path| (beside(site, "empty"), path)));
         Some(command)
     }

@@ -12,7 +12,7 @@ use crate::antithesis::{self, Writer};
 use crate::process::launcher::{Site, on_host};
 use crate::process::localhost::Localhost;
 use crate::process::python_coverage;
-use crate::process::{Kind, NodeCommand, NodeProcess, children};
+use crate::process::{Kind, NodeCommand, NodeProcess, User, children};
 use crate::test_output::{IS_VERBOSE, REPORTERS};
 use chaos_node::{Nanos, NodeId};
 use chaos_plan::diagnostic::Diagnostic;
@@ -98,7 +98,14 @@ impl Commands {
         let failed = |error| format!("cannot start `{}`: {error}", command.argv[0]);
         let reports = named_reports(context, nodes, command, &process);
         let directory = site.place(node).data.with_extension("reporters");
-        let reporters = Reporters::add(&mut process, directory).map_err(failed)?;
+        let reporters =
+            Reporters::add(&mut process, directory.clone(), &site.arena).map_err(failed)?;
+        if !is_contained && (site.spec.target.is_test() || command.kind == CommandKind::Suite) {
+            process.user = User::Caller;
+            let mut own =
+                [&site.place(node).drive, &directory].into_iter().filter(|own| own.exists());
+            own.try_for_each(|own| site.arena.give_to_caller(own)).map_err(failed)?;
+        }
         let is_verbose = process.env.iter().any(|(name, _)| name == IS_VERBOSE);
         let spawned = match process.kind {
             Kind::Driver if needs_localhost(&site, command) => {
@@ -290,7 +297,7 @@ fn named_reports(
         let first = nodes[node].leaders().into_iter().flat_map(children).next().unwrap_or(0);
         format!("/proc/{first}/root/{}", directory.join(pattern).display()).into()
     } else {
-        path_on_host(process, Path::new(pattern))
+        path_on_host(process, &context.site.arena, Path::new(pattern))
     };
     Some((pattern.to_owned(), NamedReports::new(path)))
 }

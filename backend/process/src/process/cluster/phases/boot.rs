@@ -35,15 +35,11 @@ pub fn prepare(
         spec,
         world,
         mounts: Vec::new(),
-        view: None,
         consoles: RefCell::default(),
         client_costs: Rc::default(),
         arena,
     };
-    let prepared = site.arena.view().and_then(|view| {
-        site.view = view;
-        launcher.prepare(&mut site)
-    });
+    let prepared = launcher.prepare(&mut site);
     let prepared = prepared.map_err(|error| format!("cannot prepare the nodes: {error}"));
     (Cluster::new(site, launcher), prepared)
 }

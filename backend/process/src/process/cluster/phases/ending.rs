@@ -7,7 +7,7 @@ use super::template;
 use crate::process::cluster::nodes::Node;
 use crate::process::cluster::state::Cluster;
 use crate::process::cluster::traffic;
-use crate::process::{Recording, View, line_buffering};
+use crate::process::{Recording, line_buffering};
 use chaos_node::NodeId;
 use chaos_plan::diagnostic::Diagnostic;
 use chaos_plan::facts::{Payload, Recorded};
@@ -138,7 +138,7 @@ pub fn finish(
     {
         cluster.diagnose(diagnostic);
     }
-    let written = cluster.context.site.view.as_ref().map(View::written).unwrap_or_default();
+    let written = cluster.context.site.arena.written();
     if let Some(diagnostic) = written.diagnostic().filter(|_| !plan.target.has_test_command()) {
         cluster.diagnose(diagnostic);
     }

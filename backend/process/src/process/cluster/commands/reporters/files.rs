@@ -1,7 +1,7 @@
 //! Finds the JUnit XML that one execution of a command has written.
 
 use super::{bytes, modified};
-use crate::process::NodeCommand;
+use crate::process::{Arena, NodeCommand};
 use crate::test_output::TestScanner;
 use glob::Pattern;
 use nix::time::{ClockId, clock_gettime};
@@ -46,7 +46,7 @@ fn file_clock() -> SystemTime {
 }
 
 /// Where chaos finds a path of a command on the host, which has mounts of its own.
-pub fn path_on_host(command: &NodeCommand, path: &Path) -> PathBuf {
+pub fn path_on_host(command: &NodeCommand, arena: &Arena, path: &Path) -> PathBuf {
     let mut absolute = command.folder.clone().unwrap_or_default();
     for part in path.components() {
         if part == Component::ParentDir {
@@ -60,7 +60,7 @@ pub fn path_on_host(command: &NodeCommand, path: &Path) -> PathBuf {
             return source.join(rest);
         }
     }
-    absolute
+    arena.locate(&absolute)
 }
 
 fn read_if_new(file: &Path, began: SystemTime, scanner: &mut TestScanner) {

@@ -8,7 +8,7 @@ mod files;
 
 pub(super) use files::{NamedReports, path_on_host};
 
-use crate::process::NodeCommand;
+use crate::process::{Arena, NodeCommand};
 use crate::test_output::{LARGEST_REPORT, REPORTERS, TestScanner};
 use std::ffi::OsString;
 use std::fs::{self, File};
@@ -36,6 +36,7 @@ impl Reporters {
     pub(super) fn add(
         command: &mut NodeCommand,
         directory: PathBuf,
+        arena: &Arena,
     ) -> io::Result<Option<Reporters>> {
         if variable(command, REPORTERS).is_none_or(|it| it != "1") {
             return Ok(None);
@@ -72,7 +73,11 @@ impl Reporters {
         command.env.retain(|it| it.0 != "GOFLAGS");
         let go_flags = flags.to_string_lossy().into_owned();
         command.env.push(("GOFLAGS".into(), flags));
-        Ok(Some(Reporters { directory, project: path_on_host(command, Path::new("")), go_flags }))
+        Ok(Some(Reporters {
+            directory,
+            project: path_on_host(command, arena, Path::new("")),
+            go_flags,
+        }))
     }
 
     /// Reads what the command has written.

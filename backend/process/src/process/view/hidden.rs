@@ -1,4 +1,4 @@
-//! The host directories that a guest does not see, and the exceptions.
+//! The host directories that a run does not see, and the exceptions.
 //!
 //! `/tmp`, `/run` and `/var/tmp` hold the locks, sockets and data of other processes, which change from run to run.
 //! So they start empty. But programs are unpacked and built there, too. An entry of such a directory, like
@@ -7,13 +7,15 @@
 
 use chaos_plan::plan::TargetPlan;
 use chaos_plan::plan::server::ServerPlan;
+use chaos_property::Execution;
 use std::collections::{BTreeSet, VecDeque};
-use std::fs;
+use std::ffi::OsStr;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Component, Path, PathBuf};
+use std::{env, fs};
 
 /// The directories that start empty.
-pub(super) const HIDDEN: [&str; 3] = ["/tmp", "/run", "/var/tmp"];
+pub const HIDDEN: [&str; 3] = ["/tmp", "/run", "/var/tmp"];
 
 /// The extensions of code that needs no permission to execute.
 const CODE: [&str; 13] =
@@ -25,17 +27,25 @@ const SEARCHED: usize = 1_000;
 /// Linux's limit for the symbolic links in one path.
 const LINKS: usize = 40;
 
-/// The entries of hidden directories that a guest sees. A hidden directory itself stands for all its entries.
+/// The entries of hidden directories that a run sees. A hidden directory itself stands for all its entries.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Visible(BTreeSet<PathBuf>);
+pub struct Visible(BTreeSet<PathBuf>);
 
 impl Visible {
-    pub(super) fn add_file(&mut self, path: &Path) {
-        self.0.extend(resolve(path).crossed);
+    /// What leads to these programs, to the directories of a `PATH`, and to the working and the home directory.
+    pub fn new<'a>(programs: impl IntoIterator<Item = &'a PathBuf>, path: &OsStr) -> Visible {
+        let mut visible = Visible::default();
+        for file in programs.into_iter().cloned().chain(env::home_dir()) {
+            visible.0.extend(resolve(&file).crossed);
+        }
+        for directory in env::split_paths(path).chain(env::current_dir()) {
+            visible.add_directory(&directory);
+        }
+        visible
     }
 
     /// Adds a directory in which programs are looked up, and the targets of its symbolic links.
-    pub(super) fn add_directory(&mut self, path: &Path) {
+    fn add_directory(&mut self, path: &Path) {
         let Resolved { real, crossed } = resolve(path);
         self.0.extend(crossed);
         if is_hidden(&real) {
@@ -50,16 +60,14 @@ impl Visible {
     }
 
     /// Adds the code that a target names in its commands or in the values of its variables. Paths of data stay
-    /// hidden: what a run in real time left there must not reach an exact run.
-    pub(super) fn add_named<'a>(
-        &mut self,
-        target: &'a TargetPlan,
-        values: impl Iterator<Item = &'a String>,
-    ) {
+    /// hidden: what the program left there when its user started it must not reach a run.
+    pub fn add_named(&mut self, target: &TargetPlan) {
         let server = target.server.as_ref();
+        let names = server.into_iter().flat_map(ServerPlan::variables);
+        let values: Vec<String> = names.filter_map(|name| env::var(name).ok()).collect();
         let commands = server.into_iter().flat_map(ServerPlan::commands);
         let commands = commands.chain(server.and_then(|server| server.version.as_ref()));
-        let texts = commands.chain(target.program.iter().flatten()).chain(values);
+        let texts = commands.chain(target.program.iter().flatten()).chain(&values);
         for word in texts.flat_map(|text| words(text)) {
             self.add_code(word);
         }
@@ -72,17 +80,36 @@ impl Visible {
         }
     }
 
-    /// The first path in a text that exists on the host, but not in the guest.
-    pub(super) fn first_hidden<'a>(&self, text: &'a str) -> Option<&'a Path> {
+    /// If a cluster never served and complains of a path that only the host has, says why.
+    pub fn explain(&self, target: &TargetPlan, execution: &mut Execution) {
+        if let (None, Some(trouble)) = (execution.phases.ready, &mut execution.trouble)
+            && !target.has_containers()
+            && let Some(path) =
+                execution.nodes.iter().find_map(|node| self.first_hidden(&node.stderr))
+        {
+            *trouble = format!(
+                "runs do not see `{}`, like most of /tmp, /run and /var/tmp: move it, or add its \
+                 directory to PATH; {trouble}",
+                path.display()
+            );
+        }
+    }
+
+    /// The first path in a text that exists on the host, but not in a run.
+    fn first_hidden<'a>(&self, text: &'a str) -> Option<&'a Path> {
         let is_hidden = |path: &Path| resolve(path).crossed.iter().any(|it| !self.contains(it));
         words(text).find(|path| path.is_absolute() && path.exists() && is_hidden(path))
     }
 
-    fn contains(&self, entry: &Path) -> bool {
+    pub(super) fn contains(&self, entry: &Path) -> bool {
         entry.ancestors().any(|path| self.0.contains(path))
     }
 
-    pub(super) fn into_paths(self) -> Vec<PathBuf> {
+    pub(super) fn paths(&self) -> impl Iterator<Item = &PathBuf> {
+        self.0.iter()
+    }
+
+    pub fn into_paths(self) -> Vec<PathBuf> {
         self.0.into_iter().collect()
     }
 }
