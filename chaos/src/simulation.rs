@@ -2,11 +2,11 @@
 
 use crate::check::{Outcome, Property, Status, Verdict, Violation, check, foremost, noticed};
 use crate::diagnostic::Diagnostic;
-use crate::plan::{Plan, Size};
+use crate::plan::Plan;
 use crate::search::simulated_scripts;
 use crate::seeds::{FILE, Seeds};
 use crate::shrink::{Deadline, Interrupt, Trials, shrink};
-use crate::story::{Run, words};
+use crate::story::{Run, counterexample_size, words};
 use crate::targets::Targets;
 use crate::workload::{Workload, draw, load};
 use crate::world::WorldKind;
@@ -280,7 +280,10 @@ impl Runs {
         let run = Run { plan, execution, outcomes, replay: "", world: WorldKind::Sim.name() };
         let story = run.violation().and_then(|shown| Story::of(&run, shown));
         let story = story.as_ref().map(chaos_story::text::lines).unwrap_or_default().join("\n");
-        (sentence, format!("shrunk to {}:\n\n{story}", Size::of(plan)))
+        (
+            sentence,
+            format!("shrunk to {}:\n\n{story}", counterexample_size(plan, execution, outcomes)),
+        )
     }
 }
 

@@ -16,7 +16,8 @@ use chaos_connection::http::Stream;
 use http_body_util::{Either, Full};
 use hyper::body::{Body, Frame, Incoming, SizeHint};
 use hyper::header::{
-    ALLOW, CACHE_CONTROL, CONTENT_TYPE, HOST, HeaderValue, LOCATION, X_CONTENT_TYPE_OPTIONS,
+    ALLOW, CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, HOST, HeaderValue, LOCATION,
+    X_CONTENT_TYPE_OPTIONS,
 };
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
@@ -51,6 +52,9 @@ const CHUNK: u64 = 64 << 10;
 
 const HTML: &str = "text/html; charset=utf-8";
 const TEXT: &str = "text/plain; charset=utf-8";
+
+/// For HTML under another name than that of our reports, as from `chaos check --html`. Any program may have written it.
+const SANDBOX: &str = "sandbox; default-src 'none'; style-src 'unsafe-inline'";
 
 type Answer = Response<Either<Full<Bytes>, FileBody>>;
 
@@ -201,7 +205,8 @@ fn file(path: &Path) -> Option<Answer> {
     // Only our own pages may run scripts.
     let is_page =
         path.file_name().is_some_and(|name| name == INDEX || name == PAGE || name == SOURCES_PAGE);
-    let kind = if is_page { HTML } else { TEXT };
+    let is_html = path.extension().is_some_and(|extension| extension == "html");
+    let kind = if is_html { HTML } else { TEXT };
     let body = FileBody { file: File::open(path).ok()?, left: own.len() };
     let mut answer = answer(StatusCode::OK, kind, Either::Right(body));
     if is_page {
@@ -211,6 +216,8 @@ fn file(path: &Path) -> Option<Answer> {
         answer
             .headers_mut()
             .insert("server-timing", format!("folder;desc=\"{folder}\"").parse().ok()?);
+    } else if is_html {
+        answer.headers_mut().insert(CONTENT_SECURITY_POLICY, HeaderValue::from_static(SANDBOX));
     }
     Some(answer)
 }

@@ -20,6 +20,7 @@ use chaos::finding::failures;
 use chaos::plan::{Plan, Size};
 use chaos::shrink::{self, Deadline, Goal, Shrunk, Trials};
 use chaos::story::Run;
+use chaos::story::counterexample_size;
 use chaos::story::machine::{explanation, narrowed_dimensions};
 use chaos::targets::Targets;
 use chaos::text::one_line;
@@ -96,6 +97,7 @@ pub(super) fn shrink(
     let replay = ReplayCommand::of_folder(&out, &args.world).to_string();
     let outcomes = check(&found.plan, &execution, &Budget::default());
     let failures = failures(&found.plan, &execution, &outcomes, &|_| false);
+    let size = counterexample_size(&found.plan, &execution, &outcomes);
     let summary = save(&found.plan, execution, world, &out, &replay, &deadline)?;
     if let Some(((file, workload), failure)) = keeper.zip(failures.first()) {
         let trials = Trials { world: shown, targets, stop: &|| deadline.is_interrupted() };
@@ -108,7 +110,7 @@ pub(super) fn shrink(
             keep_regression(&found.plan, (failure, finding), world.kind(), (file, &workload))?;
         complain(&format!("saved it in {}", path.display()));
     }
-    let outcome = outcome(&found, world, &deadline, &continuation(args, &out, took));
+    let outcome = outcome(&found, size, world, &deadline, &continuation(args, &out, took));
     let often = match found.replays {
         Some(Rate { failed, of }) => format!(" (it reproduced in {failed} of {of} replays)"),
         None => String::new(),
@@ -118,7 +120,13 @@ pub(super) fn shrink(
 }
 
 /// Says how small the result is, and why the search has ended.
-fn outcome(found: &Shrunk, world: &dyn World, deadline: &Deadline, continuation: &str) -> String {
+fn outcome(
+    found: &Shrunk,
+    shown: Size,
+    world: &dyn World,
+    deadline: &Deadline,
+    continuation: &str,
+) -> String {
     let (size, trials) = (Size::of(&found.plan), found.passes.trials());
     let is_empty = size.operations + size.faults + size.steps == 0 && !found.plan.is_preemptive();
     let end = match found.minimal {
@@ -140,7 +148,7 @@ fn outcome(found: &Shrunk, world: &dyn World, deadline: &Deadline, continuation:
     };
     match found.plan.target.is_test() {
         true => format!("{trials} trials: {end}"),
-        false => format!("shrunk to {size} in {trials} trials: {end}"),
+        false => format!("shrunk to {shown} in {trials} trials: {end}"),
     }
 }
 

@@ -17,6 +17,8 @@ pub(super) struct Checked {
     pub(super) unknown: u64,
     /// The runs in which it had nothing to check.
     pub(super) vacuous: u64,
+    /// The runs of its workloads whose plans did not have it.
+    pub(super) skipped: u64,
 }
 
 impl Checked {
@@ -50,6 +52,7 @@ pub(super) fn checks(end: &CampaignEnd) -> BTreeMap<Property, Checked> {
             sum.amount += verdicts.checked;
             sum.violated += violated;
             sum.vacuous += verdicts.vacuous;
+            sum.skipped += part.tally.runs().saturating_sub(verdicts.runs);
             sum.unknown += verdicts.unknown.runs;
             sum.held += verdicts.runs - violated - verdicts.unknown.runs - verdicts.vacuous;
         }

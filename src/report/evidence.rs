@@ -185,9 +185,11 @@ fn log(run: &Run<'_>, moments: &[u64]) -> Vec<LineReport> {
                 short(&format!("[{topic}] {text}"))
             }
             Observation::Note { text, .. } => short(text),
-            Observation::Role { role, term } => {
-                run.vocabulary().apply(&format!("is {} in term {term}", story::words::role(*role)))
-            }
+            Observation::Role { role, term } => run.vocabulary().apply(&format!(
+                "is {}{}",
+                story::words::role(*role),
+                story::words::term("in", *term)
+            )),
             _ => return None,
         };
         Some(LineReport { time: line.time.0, node: Some(names.of(line.node)), text })

@@ -58,7 +58,8 @@ impl Running {
     /// Errors are ignored: the page that is written at the end reports them.
     fn write(&mut self) {
         self.campaign.elapsed = self.began.elapsed().into();
-        let _ = write(&self.campaign, &html::running_page(&self.campaign));
+        let now = jiff::ZonedDateTime::now().strftime("%Y-%m-%d %H:%M:%S %:z").to_string();
+        let _ = write(&self.campaign, &html::running_page(&self.campaign, &now));
         (self.written, self.is_outdated) = (Instant::now(), false);
     }
 }
@@ -117,6 +118,7 @@ mod tests {
         }
         assert!(page().contains("<h1>4 runs so far") && page().contains("data-running"));
         assert!(page().contains("chaos replay reports/raft-kv/seed-17"), "the failure is there");
+        assert!(page().contains("Still running at 2"), "a killed campaign leaves this page");
         sink.every = Duration::MAX;
         let run = Box::new(sample::runs(&end)[4].clone());
         sink.event(&CampaignEvent::RunEnded(run.clone())).unwrap();

@@ -22,7 +22,7 @@ pub(super) fn caused(end: &CampaignEnd) -> Option<String> {
         (inferred_failovers, "survived outage"),
         (if observed > 0 { catch_ups } else { 0 }, "catch-up"),
         (restarts, "restart"),
-        (drills, "further kill"),
+        (drills, "drill"),
     ];
     let counts =
         all.into_iter().filter(|it| it.0 > 0).map(|(count, noun)| words::count(count, noun));

@@ -49,7 +49,7 @@ fn a_stuck_replica_needs_a_drill_which_leaves_it_alive() {
     let found = run("stuck", keys, "-n 3").code(1);
     assert!(found.out.contains("3 of 3 runs"), "{found}");
     let sound = run("sound", keys, "-n 1").code(0);
-    assert!(sound.out.contains("1 further kill") && !sound.out.contains("no-drill"), "{sound}");
+    assert!(sound.out.contains("1 drill") && !sound.out.contains("no-drill"), "{sound}");
 }
 
 #[test(slow, needs(Kernel, Python))]

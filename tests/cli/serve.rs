@@ -79,6 +79,17 @@ fn reports_can_be_read_until_ctrl_c() {
 }
 
 #[test]
+fn html_under_any_name_is_shown_but_only_reports_run_scripts() {
+    let (home, name) = reported();
+    let history = format!("reports/{name}/runs/1/history.jsonl");
+    home.chaos(&["check", &history, "--model", "kv", "--html", "reports/mine.html"]).code(0);
+    let served = Served::start(&home);
+    let page = served.get("/mine.html", 200);
+    assert!(page.contains("text/html") && page.contains("security-policy: sandbox;"), "{page}");
+    assert!(!served.get(&format!("/{name}/"), 200).contains("security-policy: sandbox"));
+}
+
+#[test]
 fn nothing_outside_of_the_folder_is_served() {
     let (home, name) = reported();
     home.write("secret", "out of bounds");

@@ -111,7 +111,8 @@ pub fn role(span: &RoleSpan) -> Fact {
         Role::Candidate => "candidate",
         Role::Leader => "leader",
     };
-    let text = format!("became {role} in term {} and reported no other role", span.term);
+    let term = chaos_plan::quantities::term("in", span.term);
+    let text = format!("became {role}{term} and reported no other role");
     Fact::of(span.node, span.from, text)
 }
 

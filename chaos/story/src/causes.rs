@@ -5,7 +5,7 @@ use crate::words::{Key, key, split};
 use crate::{Source, Span, Style};
 use chaos_check::story::words::span;
 use chaos_client::Completion;
-use chaos_node::{Nanos, NodeId};
+use chaos_node::{Nanos, NodeId, Observation, Role};
 use rustc_hash::{FxHashMap, FxHashSet};
 
 /// The share of a step's relevance that each kind of cause inherits.
@@ -51,6 +51,7 @@ pub(crate) fn link(graph: &mut Graph<'_>) {
                 notice(graph, delivery, (step.time, late), is_duplicate, memory);
             }
             link_messages(graph, &mut step, position, memory);
+            link_votes(graph, &mut step, node, position);
         }
         step.shape = shape(graph, &step);
         graph.steps[position] = step;
@@ -146,6 +147,41 @@ fn link_messages(graph: &Graph<'_>, step: &mut Step<'_>, position: usize, memory
     memory.previous = Some(position);
 }
 
+/// If the step wins an election, finds the messages of that term that are like its trigger. Those are the votes that the
+/// node can have counted.
+fn link_votes(graph: &Graph<'_>, step: &mut Step<'_>, node: NodeId, position: usize) {
+    let is_elected =
+        |seen: &&Observation| matches!(seen, Observation::Role { role: Role::Leader, .. });
+    let Some(trigger) = step.received.last().map(|delivery| &graph.messages[delivery.message])
+    else {
+        return;
+    };
+    let words = &trigger.content.words;
+    // The packet before a log line need not be a vote. It must at least name the term that the line names.
+    let is_vote = match graph.source {
+        Source::Observed => words.terms.contains(&step.state.term),
+        Source::Recorded | Source::Simulated => !words.terms.is_empty(),
+    };
+    if !is_vote || !step.observed.iter().any(is_elected) || !graph.has_all_messages() {
+        return;
+    }
+    let own = &graph.node(node).steps;
+    let earlier = own[..own.partition_point(|earlier| *earlier < position)].iter().rev();
+    let earlier = earlier.map(|earlier| &graph.steps[*earlier]);
+    let earlier = earlier.take_while(|earlier| {
+        earlier.kind != Kind::Start && !earlier.observed.iter().any(is_elected)
+    });
+    let deliveries = earlier.flat_map(|earlier| &earlier.received).chain(&step.received);
+    for message in deliveries.map(|delivery| &graph.messages[delivery.message]) {
+        if (message.content.words.shape, &message.content.words.terms)
+            == (words.shape, &words.terms)
+        {
+            step.voters.push(message.record.from);
+            step.causes.push((message.origin, COUNTED_REPLY));
+        }
+    }
+}
+
 fn shape(graph: &Graph<'_>, step: &Step<'_>) -> Key {
     let content = |message: usize| graph.messages[message].content.words.shape;
     let mut parts = Vec::from_iter(
@@ -219,14 +255,9 @@ fn inferred_causes(
             break;
         }
     }
-    let has_all_messages = graph
-        .run
-        .execution
-        .messages
-        .as_ref()
-        .is_some_and(|all| all.left_out == 0 && !all.sent.is_empty());
     let is_isolated = || during.iter().all(|step| graph.steps[*step].received.is_empty());
-    if call.is_blamed && call.operation.error.is_none() && has_all_messages && is_isolated() {
+    if call.is_blamed && call.operation.error.is_none() && graph.has_all_messages() && is_isolated()
+    {
         notices.push(format!(
             "no message reached {} between the call and the response",
             graph.name(node)

@@ -6,7 +6,7 @@ use crate::{Source, Span};
 use chaos_check::check::Violation;
 use chaos_check::story::{Operation, Run};
 use chaos_node::{Nanos, NodeId, Observation, Reply};
-use chaos_plan::facts::steps::Io;
+use chaos_plan::facts::steps::{Io, Listing};
 use chaos_plan::plan::Names;
 use chaos_plan::vocabulary::Vocabulary;
 use chaos_property::{FaultRecord, MessageRecord, Outage, OutageKind};
@@ -120,11 +120,15 @@ pub(crate) struct Step<'a> {
     pub(crate) received: Vec<Delivery>,
     /// Earlier replies that changed nothing, but may have counted towards this step.
     pub(crate) counted: Vec<Delivery>,
+    /// If it wins an election, the sender of each message so far that is like its trigger.
+    pub(crate) voters: Vec<NodeId>,
     pub(crate) observed: Vec<&'a Observation>,
     pub(crate) printed: Vec<String>,
     pub(crate) sent: Vec<usize>,
     pub(crate) replies: Vec<(usize, &'a Reply)>,
     pub(crate) io: &'a [Io],
+    /// The files that a restart found.
+    pub(crate) disk: Option<&'a Listing>,
     pub(crate) assigned: &'a [(String, Option<String>)],
 
     pub(crate) facts: Vec<Fact>,
@@ -215,6 +219,11 @@ impl<'a> Graph<'a> {
 
     pub(crate) fn has_node(&self, node: NodeId) -> bool {
         (1..=self.nodes.len()).contains(&usize::from(node.0))
+    }
+
+    pub(crate) fn has_all_messages(&self) -> bool {
+        let messages = self.run.execution.messages.as_ref();
+        messages.is_some_and(|all| all.left_out == 0 && !all.sent.is_empty())
     }
 
     pub(crate) fn node_ids(&self) -> impl Iterator<Item = NodeId> + use<> {

@@ -8,15 +8,18 @@
 //! 2. `state` replays what the nodes reported, and words each change.
 //! 3. `anchors` marks the steps of the verdict.
 //! 4. `causes` links each step to the earlier ones that it depends on, and notices unusual messages.
-//! 5. `rank` scores each step by its distance from the anchors along those links, and by its rarity.
+//! 5. `rank` scores each step by its distance from the anchors along those links, and by its rarity. `banner` finds the
+//!    log lines that a program prints at every start.
 //! 6. `select` keeps the best steps that fit on two screens, and folds the others.
 //!
-//! `rows` words the result, and [`text`] prints it. Each pass takes time in proportion to the number of steps.
+//! `rows` and `disk` word the result, and [`text`] prints it. Each pass takes time in proportion to the number of steps.
 
 #![allow(missing_docs, reason = "only the tool uses this crate")]
 
 mod anchors;
+mod banner;
 mod causes;
+mod disk;
 mod graph;
 mod payload;
 mod rank;
@@ -76,6 +79,19 @@ pub struct Row {
     pub lost: Vec<NodeId>,
     /// The steps of a fold. For another row, the few that were left out before it.
     pub hidden: Hidden,
+    /// None if the row is only about what a node did.
+    pub subject: Option<Subject>,
+}
+
+/// The part of the recorded run that a row shows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Subject {
+    /// The index of its call in the history.
+    Operation(u64),
+    /// Its position among the faults.
+    Fault(usize),
+    /// The position of a received message among the recorded ones.
+    Message(usize),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -127,11 +143,16 @@ impl Span {
 pub enum Style {
     Plain,
     Sender,
+    /// A line that explains the input above it.
+    Detail,
     Client,
     Timer,
     Did,
     Printed,
+    /// Writes that an fsync follows.
     Disk,
+    /// Writes that a crash may still lose.
+    Unsynced,
     Sends,
     Changed,
     Unchanged,

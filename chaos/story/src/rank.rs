@@ -2,9 +2,9 @@
 
 use crate::graph::{Call, Graph, Kind, MILLISECOND, Step};
 use crate::words::{Key, Words, key, value};
-use crate::{Source, Span, Style};
+use crate::{Source, Span, Style, banner};
 use chaos_node::Nanos;
-use chaos_plan::facts::steps::{NO_TIMERS, TIMERS};
+use chaos_plan::facts::steps::{Io, NO_TIMERS, TIMERS};
 use rustc_hash::{FxHashMap, FxHashSet};
 
 /// The score of steps that always get a row.
@@ -17,6 +17,8 @@ const LAST_CHANGE_IN_FOCUS: f32 = 0.85;
 const NEGLIGIBLE: f32 = 0.1;
 /// Of more faults, only the last ones are certain to get a row.
 const MAX_FAULTS: usize = 8;
+/// Of more crashes that lost writes, only the last ones show the steps that made those writes.
+const MAX_CRASHES: usize = 3;
 
 pub(crate) fn score(graph: &mut Graph<'_>) {
     let said = focus(graph);
@@ -34,6 +36,10 @@ pub(crate) fn score(graph: &mut Graph<'_>) {
     raise_repetitions(graph);
     raise_last_packets(graph);
     raise_late_steps(graph, &foreign);
+    raise_unsynced_writes(graph);
+    for step in banner::steps(graph) {
+        graph.steps[step].score = 0.0;
+    }
     for step in graph.steps.iter_mut().filter(|step| step.is_anchor) {
         step.score = CERTAIN + 1.0;
     }
@@ -329,6 +335,31 @@ fn raise_faults(graph: &mut Graph<'_>) {
             Kind::FaultEnd(_) => 0.7,
             _ => continue,
         };
+    }
+}
+
+/// A crash loses a write long after the step that went wrong: the one that sent something before the write was durable.
+fn raise_unsynced_writes(graph: &mut Graph<'_>) {
+    let mut found = Vec::new();
+    for (restart, step) in graph.steps[..graph.past()].iter().enumerate().rev() {
+        let (Some(node), Some(listing)) = (step.node, step.disk) else { continue };
+        let is_lost = |io: &Io| matches!(io, Io::Write(file) | Io::Truncate(file) if listing.damaged.contains(file) || listing.removed.contains(file));
+        for &position in graph.node(node).steps.iter().rev().skip_while(|own| **own >= restart) {
+            let own = &graph.steps[position];
+            let unsynced = own.io.rsplit(|io| *io == Io::Fsync).next().unwrap_or_default();
+            if own.io.contains(&Io::Send) && unsynced.iter().any(is_lost) {
+                found.push((position, listing.since));
+                break;
+            } else if own.kind == Kind::Start || own.io.contains(&Io::Fsync) {
+                break;
+            }
+        }
+    }
+    for (position, crash) in found.into_iter().take(MAX_CRASHES) {
+        let step = &mut graph.steps[position];
+        (step.score, step.relevance) = (step.score.max(3.0), step.relevance.max(0.8));
+        let text = format!("this write is not durable when it dies at {:.4}", crash.as_secs_f64());
+        step.marks.push(Span { style: Style::Notice, text });
     }
 }
 

@@ -3,13 +3,15 @@
 use crate::graph::{Call, Change, Delivery, Graph, Kind, MILLISECOND, Message, Step};
 use crate::words::clipped;
 use crate::{Arrow, Emphasis, Hidden, Lane, Line, Row, RowKind, Source, Span, Status, Style};
+use crate::{Subject, disk};
 use chaos_check::story::Outcome;
-use chaos_check::story::words::span;
+use chaos_check::story::words::{count, span};
 use chaos_node::{Nanos, NodeId, Observation, Reply, Value};
 use chaos_plan::facts::steps::{Io, NO_TIMERS, TIMERS};
 use chaos_plan::faults::kill;
 use chaos_plan::vocabulary;
 use chaos_property::{FaultRecord, OutageKind};
+use std::collections::BTreeSet;
 
 /// Of the different messages that a row receives, and of those that it sends.
 const MAX_MESSAGES: usize = 3;
@@ -47,6 +49,18 @@ pub(crate) fn row(graph: &Graph<'_>, positions: &[usize]) -> Row {
         arrows: arrows(&steps, graph),
         lost: sent.filter(|message| message.is_lost()).map(|message| message.record.to).collect(),
         hidden: Hidden::default(),
+        subject: subject(graph, step),
+    }
+}
+
+fn subject(graph: &Graph<'_>, step: &Step<'_>) -> Option<Subject> {
+    if let Kind::Fault(fault) | Kind::FaultEnd(fault) = step.kind {
+        return Some(Subject::Fault(fault));
+    }
+    let calls = step.call().into_iter().chain(step.responses()).map(|call| &graph.calls[call]);
+    match calls.min_by_key(|call| !call.is_blamed) {
+        Some(call) => Some(Subject::Operation(call.operation.index)),
+        None => step.received.last().map(|delivery| Subject::Message(delivery.message)),
     }
 }
 
@@ -169,10 +183,19 @@ fn input(graph: &Graph<'_>, position: usize) -> Vec<Line> {
         _ => Vec::new(),
     };
     let mut lines = Vec::from_iter((!line.is_empty()).then_some(line));
+    lines.extend(step.disk.into_iter().flat_map(disk::found));
     let deliveries = Vec::from_iter(step.counted.iter().chain(&step.received));
     let groups = grouped(&deliveries, |delivery| &graph.messages[delivery.message]);
     for group in &groups[groups.len().saturating_sub(MAX_MESSAGES)..] {
         lines.push(received(graph, group));
+    }
+    if !step.voters.is_empty() {
+        let nodes = count(BTreeSet::from_iter(&step.voters).len() as u64 + 1, "node");
+        let voters = graph.names(step.voters.iter().copied());
+        lines.push(vec![styled(
+            Style::Detail,
+            format!("senders of such messages: {voters} ({nodes} with itself)"),
+        )]);
     }
     lines
 }
@@ -281,10 +304,10 @@ fn effect(graph: &Graph<'_>, steps: &[&Step<'_>]) -> Vec<Line> {
     }
     let first_send = step.io.iter().position(|io| *io == Io::Send).unwrap_or(step.io.len());
     let (before, after) = step.io.split_at(first_send);
-    line.push(styled(Style::Disk, disk(before, "", !after.contains(&Io::Fsync))));
+    line.push(disk::writes(before, "", !after.contains(&Io::Fsync)));
     line.push(styled(Style::Client, responses(graph, step)));
     line.push(styled(Style::Sends, sends(graph, steps)));
-    line.push(styled(Style::Disk, disk(after, "only then ", true)));
+    line.push(disk::writes(after, "only then ", true));
     line.retain(|span| !span.text.is_empty());
     let printed = step
         .facts
@@ -292,27 +315,6 @@ fn effect(graph: &Graph<'_>, steps: &[&Step<'_>]) -> Vec<Line> {
         .filter(|fact| fact.is_printed)
         .map(|fact| vec![styled(Style::Printed, &fact.text)]);
     printed.chain((!line.is_empty()).then_some(line)).collect()
-}
-
-/// `[write log, fsync]`. `is_last` says that no later fsync of the step covers these writes.
-fn disk(io: &[Io], prefix: &str, is_last: bool) -> String {
-    let word = |io: &Io| match io {
-        Io::Write(file) => Some(format!("write {file}")),
-        Io::Truncate(file) => Some(format!("truncate {file}")),
-        Io::Fsync => Some("fsync".to_owned()),
-        Io::Send => None,
-    };
-    let mut batches = Vec::from_iter(io.split_inclusive(|io| *io == Io::Fsync));
-    batches.dedup();
-    let mut words = Vec::from_iter(batches.concat().iter().filter_map(word));
-    if words.last().is_some_and(|last| last != "fsync") && is_last {
-        words.push("no fsync".to_owned());
-    }
-    if words.is_empty() {
-        String::new()
-    } else {
-        format!("[{prefix}{}]", clipped(&words.join(", "), 90))
-    }
 }
 
 fn result(graph: &Graph<'_>, call: &Call, value: &Value) -> String {
@@ -417,7 +419,7 @@ fn sends(graph: &Graph<'_>, steps: &[&Step<'_>]) -> String {
 }
 
 /// The changes of a step, the rarest first, as far as they fit. An important step also shows the variables that its
-/// trigger names.
+/// trigger names, and a restart those that have survived it.
 fn variables(graph: &Graph<'_>, position: usize) -> Line {
     let step = &graph.steps[position];
     let Some(node) = step.node.filter(|_| step.is_of_node()) else { return Line::new() };
@@ -437,7 +439,8 @@ fn variables(graph: &Graph<'_>, position: usize) -> Line {
     let mut line = Vec::from_iter(
         changes.iter().filter_map(|change| Some(styled(Style::Changed, assignment(change)?))),
     );
-    if step.relevance > 0.75 || step.is_anchor {
+    let is_restart = step.disk.is_some();
+    if step.relevance > 0.75 || step.is_anchor || is_restart {
         let keys = Vec::from_iter(
             step.call()
                 .into_iter()
@@ -451,7 +454,8 @@ fn variables(graph: &Graph<'_>, position: usize) -> Line {
                     .resources
                     .iter()
                     .any(|resource| step.words.resources == [*resource]);
-            if is_named && step.changes.iter().all(|change| change.name != name) {
+            let has_survived = is_restart && name != TIMERS && focus(name) != Some(false);
+            if (is_named || has_survived) && step.changes.iter().all(|change| change.name != name) {
                 line.push(styled(
                     Style::Unchanged,
                     format!("{} = {}", clipped(name, 40), clipped(value, 50)),

@@ -145,6 +145,7 @@ fn recorded<'a>(graph: &Graph<'a>) -> Vec<Step<'a>> {
                 .filter_map(|(id, reply)| Some((call(id)?, reply)))
                 .collect(),
             io: &record.io,
+            disk: record.disk.as_deref(),
             assigned: &record.changed,
             ..Step::default()
         });

@@ -32,6 +32,7 @@ pub(crate) fn fold(graph: &Graph<'_>, hidden: Hidden, is_described: bool) -> Row
         arrows: Vec::new(),
         lost: Vec::new(),
         hidden,
+        subject: None,
     }
 }
 

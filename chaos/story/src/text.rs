@@ -54,7 +54,10 @@ pub fn cells(row: &Row) -> [Vec<String>; 3] {
         RowKind::Step => "← ",
         RowKind::Client | RowKind::Remark => "",
     };
-    let input = row.input.iter().map(|line| format!("{sign}{}", joined(line, " ")));
+    let input = row.input.iter().map(|line| match line[0].style {
+        Style::Detail | Style::Notice => format!("  {}", joined(line, " ")),
+        _ => format!("{sign}{}", joined(line, " ")),
+    });
     let effect = row.effect.iter().map(|line| match line[0].style {
         Style::Verdict | Style::Notice => joined(line, " "),
         _ => format!("⇒ {}", joined(line, "  ")),

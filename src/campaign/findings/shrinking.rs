@@ -17,6 +17,7 @@ use chaos::facts::Recorded;
 use chaos::finding::Case;
 use chaos::plan::{Plan, Size};
 use chaos::shrink::{self, Deadline, Shrunk, Trials};
+use chaos::story::counterexample_size;
 use chaos::story::machine::{explanation, narrowed_dimensions};
 use chaos::workload::steps_of;
 use chaos::world::{World, WorldKind};
@@ -218,6 +219,7 @@ impl Examiner<'_> {
         let Some(execution) = found.execution else { return (shrunk, None) };
         let accepted = self.context(&subject.run).accepted;
         let case = Case::check(found.plan, execution, &accepted, &Budget::default());
+        shrunk.size = counterexample_size(&case.plan, &case.execution, &case.outcomes);
         if let Some((_, failure)) = self.goal(subject).find(&case) {
             shrunk.summary.clone_from(&failure.summary);
             shrunk.other_symptom =

@@ -11,7 +11,7 @@ use crate::record::{
 use crate::report::folder::PAGE;
 use crate::report::regressions::REGRESSIONS;
 use crate::report::{recoveries, words};
-use chaos::diagnostic::Severity;
+use chaos::diagnostic::{Diagnostic, Severity};
 use chaos::text;
 use chaos_node::Nanos;
 use maud::{Html, html};
@@ -32,7 +32,7 @@ const BARS: usize = 32;
 /// The page of a campaign: one self-contained file, with links to its runs' pages.
 pub fn index_page(end: &CampaignEnd) -> String {
     let content = html! {
-        (header(end, Stage::Ended))
+        (header(end, None))
         (findings::section(end))
         (diagnostics(end, Stage::Ended))
         (unknown(end))
@@ -60,10 +60,10 @@ pub fn index_page(end: &CampaignEnd) -> String {
     page(&title(end), Stage::Ended, &content)
 }
 
-/// The page of a campaign that is still running; it reloads itself.
-pub(crate) fn running_page(end: &CampaignEnd) -> String {
+/// The page of a campaign that is still running; it reloads itself. `now` is the date and time.
+pub(crate) fn running_page(end: &CampaignEnd, now: &str) -> String {
     let content = html! {
-        (header(end, Stage::Running))
+        (header(end, Some(now)))
         (findings::section(end))
         (diagnostics(end, Stage::Running))
         (unknown(end))
@@ -77,7 +77,9 @@ fn title(end: &CampaignEnd) -> String {
     format!("{} · {runs}", text::one_line(&end.start.workload))
 }
 
-fn header(end: &CampaignEnd, stage: Stage) -> Html {
+/// `running_at` is the present time, unless the campaign has ended.
+fn header(end: &CampaignEnd, running_at: Option<&str>) -> Html {
+    let stage = if running_at.is_some() { Stage::Running } else { Stage::Ended };
     let tally = &end.runs.tally;
     let start = &end.start;
     let expected = expected_runs(end);
@@ -102,11 +104,15 @@ fn header(end: &CampaignEnd, stage: Stage) -> Html {
                 " · seeds from " (start.seed) " · "
                 (text::one_line(&start.world))
             }
-            (place(&start.out, Path::new("")))
+            (place(&start.out, Path::new(start.out.file_name().unwrap_or_default())))
             h1 { (headline(end, stage, tally)) }
-            @if stage == Stage::Running {
+            p.caveat #alone hidden {
+                "This report has left the folder of its campaign, so it has no links, and its commands name the original folder. "
+                button type="button" { "I only renamed the folder" }
+            }
+            @if let Some(now) = running_at {
                 p {
-                    "Still running"
+                    "Still running at " (now)
                     @if let Some(wanted) = start.runs { ", " (words::count(wanted, "run")) " in all" }
                     ". This page reloads itself. If the campaign was killed, this continues it:"
                 }
@@ -153,6 +159,10 @@ fn diagnostics(end: &CampaignEnd, stage: Stage) -> Html {
         @for reported in &all {
             p.caveat.note[reported.severity == Severity::Note] {
                 strong { (words::label(reported)) } " " (with_code(&words::diagnostic(reported, end))) "."
+                @if let Diagnostic::TrialFailed { folder, .. } = &reported.diagnostic {
+                    @let folder = folder.strip_prefix(&end.start.out).unwrap_or(folder);
+                    " See " a href=(href(&folder.join(PAGE))) { "its report" } "."
+                }
                 @if let Some(run) = reported.example { " See " (linked(run, &words::named(run, end))) "." }
             }
         }

@@ -4,6 +4,7 @@ use super::with_code;
 use crate::record::{CampaignEnd, Service, Status, VictimRoles};
 use crate::report::checks::{Checked, checks, meaning};
 use crate::report::{cases, words};
+use chaos::check::PropertyExt;
 use chaos::facts::notes::ServiceKind;
 use chaos::faults::Kind;
 use chaos::text;
@@ -27,13 +28,22 @@ pub(super) fn properties(end: &CampaignEnd) -> Html {
                                 tr {
                                     td.name { (property) }
                                     td { span class={ "badge " (words::status(checked.status())) } { (result(checked)) } }
-                                    td.name {
-                                        (checked.amount(property))
-                                        @if checked.vacuous > 0 && checked.held > 0 {
-                                            br; small { (words::count(checked.vacuous, "run")) " had nothing to check" }
+                                    td.name { (checked.amount(property)) }
+                                    td.what {
+                                        (with_code(&meaning(end, property)))
+                                        @if checked.vacuous > 0 {
+                                            br; small {
+                                                (words::count(checked.vacuous, "run")) " had nothing to check"
+                                                @if let Some(reason) = property.why_vacuous() { ": " (reason) } "."
+                                            }
+                                        }
+                                        @if checked.skipped > 0 {
+                                            br; small {
+                                                (words::count(checked.skipped, "run")) " left it out, as a variant with "
+                                                code { "skip_checks" } " does."
+                                            }
                                         }
                                     }
-                                    td.what { (with_code(&meaning(end, property))) }
                                 }
                             }
                             @if lacks_data {

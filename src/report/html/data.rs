@@ -19,7 +19,7 @@ use chaos::text::bare;
 use chaos::{facts::log_times, plan, text};
 use chaos_node::{LeaseFact, Nanos, NodeId, Observation, OperationId, Role};
 use chaos_property::{Drop, FaultRecord, MessageRecord, OutageKind, Traced};
-use chaos_story::message_kind;
+use chaos_story::{Subject, message_kind};
 use rustc_hash::FxHashMap;
 use serde::{Serialize, Serializer};
 use std::collections::{BTreeMap, BTreeSet};
@@ -105,6 +105,9 @@ struct Operations {
     outcome: Vec<u8>,
     /// The rows that the violation is about.
     guilty: Vec<usize>,
+    /// The row of each operation, by the index of its call.
+    #[serde(skip)]
+    rows: FxHashMap<u64, usize>,
 }
 
 /// What nodes were, and when.
@@ -153,6 +156,9 @@ struct Messages {
     carriers: Times,
     carried: Vec<usize>,
     left_out: u64,
+    /// The row of each recorded message, if it has one.
+    #[serde(skip)]
+    rows: Vec<Option<usize>>,
 }
 
 /// What nodes reported.
@@ -214,6 +220,17 @@ impl Data {
             }),
             texts,
         }
+    }
+
+    /// The script's name for the subject of a story's row, such as `op.12`.
+    pub(super) fn item(&self, subject: Subject) -> Option<String> {
+        Some(match subject {
+            Subject::Operation(index) => format!("op.{}", self.operations.rows.get(&index)?),
+            Subject::Fault(row) => format!("fault.{row}"),
+            Subject::Message(position) => {
+                format!("message.{}", (*self.messages.as_ref()?.rows.get(position)?)?)
+            }
+        })
     }
 }
 
@@ -330,6 +347,7 @@ impl Operations {
             let took = op.ret.map(|ret| micros(ret).saturating_sub(micros(op.call)) as i64);
             let error = op.error.as_ref().map_or(String::new(), |error| format!(": {error}"));
             let node = op.node.as_ref().and_then(|node| node.parse::<NodeId>().ok());
+            table.rows.insert(op.index, row);
             table.call.0.push(micros(op.call));
             table.took.push(took.unwrap_or(-1));
             table.process.push(op.process);
@@ -391,7 +409,14 @@ impl Spans {
                 add(outage.from, to, node.0, kind, 0, outage_name(outage.kind).to_owned());
             }
             for (from, to, leader, term) in followed(execution, node) {
-                add(from, to, node.0, 6, 0, format!("follows {leader} in term {term}"));
+                add(
+                    from,
+                    to,
+                    node.0,
+                    6,
+                    0,
+                    format!("follows {leader}{}", story::words::term("in", term)),
+                );
             }
         }
         for lease in leases(execution, timeline, nodes) {
@@ -451,25 +476,28 @@ impl Messages {
         operations: &BTreeMap<OperationId, usize>,
         texts: &mut Texts,
     ) -> Messages {
-        let known = |message: &&MessageRecord| {
+        let known = |(_, message): &(usize, &MessageRecord)| {
             [message.from, message.to].iter().all(|node| (1..=nodes).contains(&node.0))
         };
-        let mut all: Vec<&MessageRecord> = sent.iter().filter(known).collect();
-        all.sort_by_key(|message| message.time);
-        let nearest = nearest(&all, |message| message.time, focus, MOST_MESSAGES);
+        let mut all = Vec::from_iter(sent.iter().enumerate().filter(known));
+        all.sort_by_key(|(_, message)| message.time);
+        let nearest = nearest(&all, |(_, message)| message.time, focus, MOST_MESSAGES);
         let left_out = left_out + (sent.len() - nearest.len()) as u64;
         let all = &all[nearest];
-        let mut table = Messages { text: vec![0; all.len()], left_out, ..Messages::default() };
-        for (row, message) in all.iter().enumerate() {
+        let (text, rows) = (vec![0; all.len()], vec![None; sent.len()]);
+        let mut table = Messages { text, left_out, rows, ..Messages::default() };
+        for (row, (position, message)) in all.iter().enumerate() {
+            table.rows[*position] = Some(row);
             table.push(row, message, operations);
         }
         // From the violation outwards, for there may not be room for all.
-        let (mut before, mut after) = split(all, |message| message.time, focus);
+        let (mut before, mut after) = split(all, |(_, message)| message.time, focus);
         while !before.is_empty() || !after.is_empty() {
             for row in before.next_back().into_iter().chain(after.next()) {
-                table.text[row] = match &all[row].text {
+                let (_, message) = all[row];
+                table.text[row] = match &message.text {
                     Some(text) => texts.add(text),
-                    None => texts.add(&format!("{} bytes", all[row].size)),
+                    None => texts.add(&format!("{} bytes", message.size)),
                 };
             }
         }

@@ -8,8 +8,24 @@ const relocate = ({ folder, home }) => {
   const served = performance.getEntriesByType('navigation')[0]?.serverTiming?.find(({ name }) => name === 'folder');
   const actual = isFile ? path : served && decodeURIComponent(served.description);
   if (home && !path.endsWith(`/${home}`)) {
-    const links = document.querySelectorAll(isFile ? 'a:not([href^="#"])' : 'a[href^="../"]');
-    for (const link of links) link.replaceWith(...(link.closest('nav') ? [] : link.childNodes));
+    const links = [...document.querySelectorAll(isFile ? 'a:not([href^="#"])' : 'a[href^="../"]')];
+    const texts = links.map((link) => {
+      const text = document.createElement('span');
+      text.hidden = link.closest('nav') !== null;
+      text.append(...link.cloneNode(true).childNodes);
+      link.replaceWith(text);
+      return text;
+    });
+    // A page cannot look at its neighbours, so only the reader knows whether the whole folder has a new name.
+    const notice = document.getElementById('alone');
+    if (isFile && notice) {
+      notice.hidden = false;
+      notice.querySelector('button').addEventListener('click', () => {
+        notice.hidden = true;
+        texts.forEach((text, at) => text.replaceWith(links[at]));
+        relocate({ folder });
+      });
+    }
     if (isFile) return;
   }
   if (!actual || `/${actual}`.endsWith(`/${folder.replace(/^\.\//, '')}`)) return;
@@ -18,6 +34,9 @@ const relocate = ({ folder, home }) => {
   const argument = new RegExp(`(?<= )(?:'${escaped}([^']*)'|${escaped}(\\S*))`);
   for (const command of document.querySelectorAll('pre.command code')) {
     command.textContent = command.textContent.replace(argument, (_, one, other) => quoted(actual + (one ?? other)));
+  }
+  for (const name of document.querySelectorAll('.caveat code')) {
+    if (name.textContent.startsWith(`${folder}/`)) name.textContent = actual + name.textContent.slice(folder.length);
   }
 };
 if (document.getElementById('place')) relocate(document.getElementById('place').dataset);

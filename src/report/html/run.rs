@@ -47,6 +47,9 @@ const LINK: &str = "<!-- link -->";
 /// Stands before and after the name of the run.
 const NAME: &str = "<!-- name -->";
 
+/// Stands before and after the title of the failure.
+const TITLE: &str = "<!-- title -->";
+
 /// Adds a link to the page of a run, unless it has one to that place.
 pub(crate) fn with_link(page: &str, href: &str, text: &str) -> String {
     if page.contains(&format!("<a href=\"{href}\">")) {
@@ -92,8 +95,8 @@ pub fn run_page(run: &Run<'_>) -> String {
         None => window.end.saturating_sub(Nanos::from_millis(300))..window.end,
     };
     let content = html! {
-        (header(run, violation))
-        @if let Some(story) = &story { (super::story::section(story)) }
+        (header(run, violation, story.is_some()))
+        @if let Some(story) = &story { (super::story::section(story, &data)) }
         (reproduction(run))
         @if let (Some(violation), true) = (violation, has_cluster) {
             (counterexample(run, violation, &operations))
@@ -173,7 +176,7 @@ fn end(run: &Run<'_>) -> Nanos {
     run.execution.phases.end.max(history.max(trace).unwrap_or(Nanos::ZERO))
 }
 
-fn header(run: &Run<'_>, violation: Option<&Violation>) -> Html {
+fn header(run: &Run<'_>, violation: Option<&Violation>, has_story: bool) -> Html {
     let status = run.status();
     let (badge, headline) = match violation {
         Some(violation) => {
@@ -191,6 +194,9 @@ fn header(run: &Run<'_>, violation: Option<&Violation>) -> Html {
         matches!(outcome.verdict, Verdict::Invalid(_)) && Some(outcome.property) != first
     });
     let others: Vec<_> = others.map(|outcome| outcome.property.name()).collect();
+    let mark = Html::from_already_escaped_const(TITLE);
+    let title = failure.map_or(headline.clone(), |failure| failure.title.to_string().into());
+    let title = html! { (mark) (with_code(&text::one_line(&title))) (mark) };
     html! {
         header {
             p.kicker {
@@ -202,12 +208,8 @@ fn header(run: &Run<'_>, violation: Option<&Violation>) -> Html {
                     " · mutant " (text::one_line(mutant))
                 }
             }
-            @if let Some(failure) = failure {
-                h1 { (with_code(&text::one_line(&failure.title.to_string()))) }
-                p { (with_code(&headline)) }
-            } @else {
-                h1 { (with_code(&headline)) }
-            }
+            h1 { @if has_story { a href={ "#" (super::story::VIOLATION) } { (title) } } @else { (title) } }
+            @if failure.is_some() { p { (with_code(&headline)) } }
             @if let Some(excused) = Excused::of(run.plan, run.execution) {
                 p.demands { "This run " (with_code(&excused.note().to_string())) "." }
             }

@@ -11,7 +11,14 @@ pub(super) fn section(end: &CampaignEnd) -> Html {
         @if caused.is_some() || sweep.is_some() || reached.is_some() {
             section #search {
                 h2 { "Search" }
-                @if let Some(caused) = caused { p { "The system went through " (caused) "." } }
+                @if let Some(caused) = caused {
+                    p {
+                        "The system went through " (caused) "."
+                        @if search::reactions(end).drills > 0 {
+                            " A drill takes nodes away once more after the cluster has recovered, and the others must still serve."
+                        }
+                    }
+                }
                 @if let Some(sweep) = sweep { p { "The search has done " (super::with_code(&sweep)) "." } }
                 @if let Some(reached) = reached {
                     p { "The runs reached " (reached) ". While the curve rises, a longer search is worthwhile." }

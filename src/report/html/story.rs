@@ -2,6 +2,7 @@
 //!
 //! The rows need no script. Those of folds are in the page too, compressed, and `script/story.js` inserts them.
 
+use super::data::Data;
 use super::{compressed, with_code};
 use crate::report::words;
 use chaos_node::{NodeId, Role};
@@ -19,7 +20,10 @@ const LANE: usize = 30;
 const MIDDLE: usize = 11;
 const TERM_COLORS: u64 = 8;
 
-pub(super) fn section(story: &Story<'_>) -> Html {
+/// The id of the row that shows the violation.
+pub(super) const VIOLATION: &str = "violation";
+
+pub(super) fn section(story: &Story<'_>, data: &Data) -> Html {
     let has_logs = story.rows.iter().any(|row| !row.log.is_empty());
     let has_variables = story.rows.iter().any(|row| !row.variables.is_empty());
     let layout = match (has_variables, has_logs) {
@@ -30,6 +34,10 @@ pub(super) fn section(story: &Story<'_>) -> Html {
     // The lanes of long names have numbers.
     let is_numbered = story.nodes.iter().any(|node| node.name.chars().count() > 4);
     let shown = story.rows.iter().filter(|row| row.kind != RowKind::Fold).count();
+    // A verdict may also name later steps. Without a red row, the link leads to the states of the nodes.
+    let anchors = story.rows.iter().enumerate().filter(|(_, row)| row.emphasis == Emphasis::Anchor);
+    let violation =
+        anchors.max_by_key(|(_, row)| row.time <= story.end()).map(|(number, _)| number);
     html! {
         section #story class=(layout) style={ "--lanes:" (LANE * (story.nodes.len() + 1)) "px" } {
             h2 { "The story" }
@@ -50,9 +58,11 @@ pub(super) fn section(story: &Story<'_>) -> Html {
                     b { @if story.source() == Source::Observed { "prints" } @else { "does" } span.sends { " and sends" } }
                     @if has_variables || has_logs { b { "state afterwards" } }
                 }
-                @for (number, each) in story.rows.iter().enumerate() { (row(story, each, Some(number))) }
+                @for (number, each) in story.rows.iter().enumerate() {
+                    (row(story, data, each, Some(number), violation == Some(number)))
+                }
                 @for (number, node) in (1..).zip(&story.nodes) {
-                    div.row.last {
+                    div.row.last id=[(number == 1 && violation.is_none()).then_some(VIOLATION)] {
                         span.at { @if number == 1 { "at the violation" } }
                         b { @if is_numbered { (number) " " } (node.name) }
                         div {
@@ -62,7 +72,7 @@ pub(super) fn section(story: &Story<'_>) -> Html {
                     }
                 }
             } }
-            script #story-data type="text/plain" { (compressed(&folds(story))) }
+            script #story-data type="text/plain" { (compressed(&folds(story, data))) }
         }
     }
 }
@@ -77,13 +87,16 @@ fn legend(story: &Story<'_>, has_logs: bool) -> Html {
     };
     let settings = story.settings();
     html! {
-        "The verdict names the red rows, and yellow ones are unusual. ✕ is a lost message, and +3 opens the three steps before a row. A lane is "
-        @if has_role(Role::Leader) {
-            span.role.leader { "green" }
-            @if story.source() == Source::Observed { " after its node has reported to be " } @else { " for a " }
-            (story.word("leader")) ", and "
+        "The verdict names the red rows, and yellow ones are unusual. ✕ is a lost message, and +3 opens the three steps before a row. "
+        span.of-lanes {
+            "A lane is "
+            @if has_role(Role::Leader) {
+                span.role.leader { "green" }
+                @if story.source() == Source::Observed { " after its node has reported to be " } @else { " for a " }
+                (story.word("leader")) ", and "
+            }
+            "dotted while its node is down. "
         }
-        "dotted while its node is down. "
         @if has_logs {
             "9@2 is entry 9 of " (story.word("term")) " 2. A box is an entry: " (log(&[Entry::Committed { term: 1 }])) " committed, "
             (log(&[Entry::Uncommitted { term: 1 }])) " not yet, " (log(&[Entry::InSnapshot])) " in a snapshot. "
@@ -98,7 +111,7 @@ fn legend(story: &Story<'_>, has_logs: bool) -> Html {
 }
 
 /// For each row, the rows that it hides. Those nearest to the violation have room first.
-fn folds(story: &Story<'_>) -> Vec<Vec<String>> {
+fn folds(story: &Story<'_>, data: &Data) -> Vec<Vec<String>> {
     let (mut all, mut room) = (Vec::new(), MAX_HIDDEN);
     for hidden in story.rows.iter().rev().map(|row| &row.hidden) {
         let is_later = hidden.time.start >= story.end() && all.is_empty();
@@ -106,7 +119,8 @@ fn folds(story: &Story<'_>) -> Vec<Vec<String>> {
         room -= count;
         let missing = hidden.count - count;
         let rows = story.unfold(hidden, if is_later { 0 } else { missing }).take(count);
-        let mut rows = Vec::from_iter(rows.map(|each| row(story, &each, None).into_string()));
+        let mut rows =
+            Vec::from_iter(rows.map(|each| row(story, data, &each, None, false).into_string()));
         if missing > 0 {
             rows.insert(if is_later { count } else { 0 }, elsewhere(hidden, missing).into_string());
         }
@@ -119,7 +133,7 @@ fn folds(story: &Story<'_>) -> Vec<Vec<String>> {
 fn elsewhere(hidden: &Hidden, missing: usize) -> Html {
     html! {
         div.row.fold {
-            a.across href={ "#from=" (hidden.time.start.0 / 1000) "&to=" (hidden.time.end.0 / 1000) } {
+            a.across href={ "#at=" (hidden.time.start.0 / 1000) "&until=" (hidden.time.end.0 / 1000) } {
                 (words::count(missing as u64, "more step")) ": see their messages and log lines in the timeline"
             }
         }
@@ -127,7 +141,13 @@ fn elsewhere(hidden: &Hidden, missing: usize) -> Html {
 }
 
 /// `number` is None inside a fold.
-fn row(story: &Story<'_>, row: &Row, number: Option<usize>) -> Html {
+fn row(
+    story: &Story<'_>,
+    data: &Data,
+    row: &Row,
+    number: Option<usize>,
+    is_violation: bool,
+) -> Html {
     let kind = match row.kind {
         RowKind::Step | RowKind::Client => "step",
         RowKind::Fault => "fault",
@@ -141,17 +161,19 @@ fn row(story: &Story<'_>, row: &Row, number: Option<usize>) -> Html {
         Emphasis::Anchor => " anchor",
     };
     let lines = |lines: &[Line]| html! { @for line in lines { p { (spans(line)) } } };
-    let target =
-        format!("#at={}&of={}", row.time.0 / 1000, row.nodes.first().map_or(0, |node| node.0));
+    let target = match row.subject.and_then(|subject| data.item(subject)) {
+        Some(item) => format!("item={item}"),
+        None => format!("of={}", row.nodes.first().map_or(0, |node| node.0)),
+    };
     html! {
-        div class={ "row " (kind) (emphasis) } {
+        div class={ "row " (kind) (emphasis) } id=[is_violation.then_some(VIOLATION)] {
             span.at {
                 @if row.kind != RowKind::Fold {
                     @if row.hidden.count > 0 {
                         button type="button" data-fold=[number] aria-expanded="false"
                             title={ "show the " (words::count(row.hidden.count as u64, "step")) " before" } { "+" (row.hidden.count) }
                     }
-                    a href=(target) title="show in the timeline" { (format!("{:.4}", row.time.as_secs_f64())) }
+                    a href={ "#at=" (row.time.0 / 1000) "&" (target) } title="show in the timeline" { (format!("{:.4}", row.time.as_secs_f64())) }
                 }
             }
             (lanes(row))
@@ -162,8 +184,8 @@ fn row(story: &Story<'_>, row: &Row, number: Option<usize>) -> Html {
                 RowKind::Fault | RowKind::Remark => { div.across { (lines(&row.input)) (lines(&row.effect)) } }
                 RowKind::Step | RowKind::Client => {
                     b { (story.names(&row.nodes)) }
-                    div { (lines(&row.input)) }
-                    div { (lines(&row.effect)) }
+                    div.input { (lines(&row.input)) }
+                    div.effect { (lines(&row.effect)) }
                     @if !row.log.is_empty() || !row.variables.is_empty() { div { (log(&row.log)) " " (spans(&row.variables)) } }
                 }
             }
@@ -174,11 +196,12 @@ fn row(story: &Story<'_>, row: &Row, number: Option<usize>) -> Html {
 fn spans(line: &Line) -> Html {
     let class = |style| match style {
         Style::Plain => None,
-        Style::Sender | Style::Timer => Some("dim"),
+        Style::Sender | Style::Timer | Style::Detail => Some("dim"),
         Style::Client => Some("client"),
         Style::Did => Some("did"),
         Style::Printed => Some("printed"),
         Style::Disk => Some("disk"),
+        Style::Unsynced => Some("unsynced"),
         Style::Sends => Some("sends"),
         Style::Changed => Some("variable"),
         Style::Unchanged => Some("variable dim"),

@@ -38,7 +38,8 @@ fn a_page_begins_with_the_violation_and_its_command() {
     assert!(places.is_sorted(), "{places:?}");
     let summary = &sample.run().violation().unwrap().summary;
     assert!(page.contains(&format!("</h1><p>{summary}</p>")), "{summary}");
-    assert!(page.contains("<h1>Stale read"));
+    assert!(page.contains("<h1><a href=\"#violation\"><!-- title -->Stale read"));
+    assert_eq!(page.matches("anchor\" id=\"violation\"").count(), 1);
     assert!(page.contains("<span class=\"role leader\">last reported as leader in term 1</span>"));
 }
 

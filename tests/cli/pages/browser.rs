@@ -42,6 +42,7 @@ impl Browser {
     /// folder `profile`.
     pub(crate) fn start(program: &Path, profile: &Path) -> Result<Browser> {
         let script = "exec \"$0\" --headless --no-sandbox --disable-gpu --disable-dev-shm-usage \
+             --disable-background-networking --disable-component-update \
              --window-size=1280,800 --user-data-dir=\"$1\" \
              --remote-debugging-pipe about:blank 3<&0 4>&1 0</dev/null 1>/dev/null 2>/dev/null";
         let mut child = Command::new("sh")

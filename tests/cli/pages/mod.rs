@@ -1,8 +1,10 @@
-//! The pages in a real browser, headless Chromium.
+//! The pages in real browsers: headless Chromium, and once Firefox.
 
 mod browser;
 mod campaign;
+mod commands;
 mod explorer;
+mod firefox;
 mod sound;
 mod story;
 mod tab;

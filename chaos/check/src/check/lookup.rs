@@ -45,6 +45,11 @@ pub trait PropertyExt: Into<Property> + Copy {
         Check::of(self.into()).measure.unit()
     }
 
+    /// Why a run may have nothing to check, where its [unit](PropertyExt::unit) does not say that.
+    fn why_vacuous(self) -> Option<&'static str> {
+        Check::of(self.into()).measure.why_none()
+    }
+
     /// Whether it has a time limit.
     fn is_timed(self) -> bool {
         self.definition().timed

@@ -74,6 +74,13 @@ impl Measure {
         }
     }
 
+    /// Why a run had nothing to check, where the unit does not say that.
+    pub(crate) fn why_none(self) -> Option<&'static str> {
+        matches!(self, Measure::OperationsWithFailover | Measure::ElectionsWithFailover).then_some(
+            "it applies only if the network is fast and loses no messages between faults",
+        )
+    }
+
     pub(crate) fn of(self, run: &RecordedRun<'_>) -> u64 {
         use Observation::{Chosen, Lease};
         let execution = run.execution;

@@ -363,18 +363,14 @@ pub fn line(observation: &Observation) -> Line<'_> {
                 Role::Candidate => Tone::Doubtful,
                 Role::Follower => Tone::Plain,
             };
-            // A log line need not name a term.
-            let term = if *term == 0 { String::new() } else { format!(" of term {term}") };
+            let term = words::term("of", *term);
             ("role", tone, format!("{}{term}", words::role(*role).to_uppercase()))
         }
-        Observation::Follows { leader: Some(leader), term: 0 } => {
-            ("role", Tone::Plain, format!("follows {leader}"))
-        }
         Observation::Follows { leader: Some(leader), term } => {
-            ("role", Tone::Plain, format!("follows {leader} in term {term}"))
+            ("role", Tone::Plain, format!("follows {leader}{}", words::term("in", *term)))
         }
         Observation::Follows { leader: None, term } => {
-            ("role", Tone::Plain, format!("knows no leader of term {term}"))
+            ("role", Tone::Plain, format!("knows no leader{}", words::term("of", *term)))
         }
         Observation::Restored { index, term, .. } => {
             ("log", Tone::Plain, format!("starts; last log entry {index}@{term}"))

@@ -14,12 +14,12 @@ use chaos_node::{LeaseFact, Nanos, NodeId, Observation, OperationId, Role, is_tr
 use chaos_plan::facts::Recorded;
 use chaos_plan::facts::steps::Trigger;
 use chaos_plan::faults::kill;
-use chaos_plan::plan::{Names, Plan};
+use chaos_plan::plan::{Names, Plan, Size};
 use chaos_plan::vocabulary::Vocabulary;
 use chaos_property::{Execution, FaultRecord, Outage, OutageKind, RoleSpan, Timeline};
 use chaos_text::text::{self, bare};
 use lost_update::LostUpdate;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 /// A finished run with its verdicts.
@@ -97,6 +97,24 @@ impl<'a> Run<'a> {
     /// Whether the cluster counts as recovered before the keys that chaos has added are read.
     pub fn reads_after_recovery(&self) -> bool {
         self.plan.baseline.timed_keys.is_some_and(|timed| timed < self.plan.final_reads.len())
+    }
+}
+
+/// The size of a failing plan as its report shows it: with the final reads and the operations of the baseline that the
+/// violation names.
+pub fn counterexample_size(plan: &Plan, execution: &Execution, outcomes: &[Judged]) -> Size {
+    let named = foremost(outcomes).map_or(&[][..], |violation| &violation.events);
+    let clients = plan.client_numbers();
+    let is_added =
+        |event: &&Event| event.kind == EventType::Invoke && event.process == clients.reader();
+    let added =
+        BTreeSet::from_iter(execution.history.iter().filter(is_added).map(|event| event.index));
+    let added = named.iter().filter(|event| added.contains(event)).count();
+    let size = Size::of(plan);
+    Size {
+        operations: size.operations + added,
+        clients: size.clients + usize::from(added > 0),
+        ..size
     }
 }
 
@@ -334,7 +352,10 @@ pub fn elections(timeline: &Timeline<'_>) -> Vec<(Nanos, Nanos, String)> {
         let won =
             |span: &&RoleSpan| span.role == Role::Leader && (*from..next).contains(&span.from);
         let text = match roles.iter().find(won) {
-            Some(leader) => format!("election: {} leads, term {}", leader.node, leader.term),
+            Some(leader) => match leader.term {
+                0 => format!("election: {} leads", leader.node),
+                term => format!("election: {} leads, term {term}", leader.node),
+            },
             None => format!("election, term {term}: no leader"),
         };
         (*from, *to, text)

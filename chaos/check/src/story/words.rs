@@ -43,8 +43,8 @@ pub fn note(line: &LogLine<'_>, words: Vocabulary) -> Option<String> {
     let (topic, said) = match &traced.observation {
         _ if line.is_hidden() => return None,
         Observation::Note { topic, text } => (text::one_line(topic), text::one_line(text)),
-        Observation::Role { role: now, term } => {
-            ("role".into(), words.apply(&format!("{} in term {term}", role(*now))).into())
+        Observation::Role { role: now, term: number } => {
+            ("role".into(), words.apply(&format!("{}{}", role(*now), term("in", *number))).into())
         }
         _ => return None,
     };

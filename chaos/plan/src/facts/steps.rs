@@ -24,6 +24,30 @@ pub struct StepRecord {
     /// The [variables](chaos_node::Node::variables) that it changed, and [`TIMERS`]. None removes one.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub changed: Vec<(String, Option<String>)>,
+    /// For a restart, the files that the node found.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub disk: Option<Box<Listing>>,
+}
+
+/// The files on a node's disk at one moment.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Listing {
+    /// At most [`Listing::MAX_FILES`], each with its size in bytes.
+    pub files: Vec<(String, u64)>,
+    /// The number of all files.
+    pub count: usize,
+    /// The files that existed at the time `since`, and no longer do.
+    pub removed: Vec<String>,
+    pub since: Nanos,
+    /// The files that lost writes in the node's crash. Only the simulator knows them.
+    pub damaged: Vec<String>,
+    /// The files that the node read while it started, or tried to read. Only the simulator knows them.
+    pub read: Vec<String>,
+}
+
+impl Listing {
+    pub const MAX_FILES: usize = 6;
 }
 
 /// The variable with the names of a node's armed timers.

@@ -4,6 +4,8 @@
 const RESTS = 150;
 // The µs before and after a moment that a link leads to.
 const AROUND = 10000;
+// The µs that it shows at most of each end of a longer operation.
+const OF_OPERATION = 80000;
 
 const explore = (section, run) => {
   const make = (name, properties = {}, parent = null) => {
@@ -22,6 +24,8 @@ const explore = (section, run) => {
     requestAnimationFrame(() => { waiting = false; draw(); });
   };
   const axis = makeAxis(run, redraw);
+  axis.set(...run.window);
+  const firstRange = String([axis.from, axis.to].map(Math.round));
   scene.axis = axis;
   scene.redraw = redraw;
 
@@ -72,7 +76,7 @@ const explore = (section, run) => {
   const tip = make('div', { className: 'tip', hidden: true }, box);
   const clear = () => { filters.clear(); select(null, false); };
   const hasLines = run.logs.rows > 0 || run.messages?.rows > 0;
-  const lists = hasLines ? [makeLogs(scene, box, { select: (item) => select(item, true), clear })] : [];
+  const list = hasLines ? makeLogs(scene, box, { select: (item) => select(item, true), clear, changed: () => save() }) : null;
   // It sticks to the bottom of the window, so it is visible from every panel.
   const details = make('div', { className: 'details', id: 'details' }, box);
   details.setAttribute('role', 'status');
@@ -81,7 +85,7 @@ const explore = (section, run) => {
     scene.filter = filters.read();
     scene.timeline = timelineLanes(run, scene.filter);
     filterRates(scene);
-    for (const { refilter } of lists) refilter();
+    list?.refilter();
     count.textContent = counted(scene);
   };
 
@@ -96,38 +100,58 @@ const explore = (section, run) => {
     for (const { canvas, draw, slide, seen } of panels) if (seen.now) (panning ? slide : draw)(canvas, scene);
     clearTimeout(rest);
     if (panning) rest = setTimeout(redraw, RESTS);
-    else for (const { show } of lists) show();
+    else list?.show();
     clearTimeout(saving);
     saving = setTimeout(save, RESTS);
   };
 
   let [saving, saved] = [0, ''];
-  const current = () => ({
-    ...filters.values(),
-    from: String(Math.round(axis.from)),
-    to: String(Math.round(axis.to)),
-    item: scene.selected ? `${scene.selected.kind}.${scene.selected.row}` : '',
-  });
-  const save = () => {
-    if (JSON.stringify(current()) === saved) return;
-    saved = JSON.stringify(current());
-    writeView({ ...current(), at: '', of: '' });
+  const state = () => {
+    const range = [axis.from, axis.to].map(Math.round);
+    const [from, to] = String(range) === firstRange ? ['', ''] : range.map(String);
+    const item = scene.selected ? `${scene.selected.kind}.${scene.selected.row}` : '';
+    return { ...filters.values(), from, to, item, hide: list?.hiddenTopics() ?? '' };
   };
-  const restore = () => {
-    const view = readView();
+  const save = () => {
+    if (JSON.stringify(state()) === saved) return;
+    saved = JSON.stringify(state());
+    saveView();
+  };
+  const restore = (view, isNew) => {
     const number = (key) => (/^\d+$/.test(view.get(key)) ? Number(view.get(key)) : null);
-    const [at, from, to] = ['at', 'from', 'to'].map(number);
+    const [at, until, from, to] = ['at', 'until', 'from', 'to'].map(number);
     filters.set(view);
+    list?.hideTopics(view.get('hide') ?? '');
     refilter();
-    if (at !== null) axis.set(at - AROUND, at + AROUND);
+    const [kind, row] = (view.get('item') ?? '').split('.');
+    let item = scene.items.has(kind, Number(row)) ? { kind, row: Number(row) } : null;
+    if (view.has('of') && at !== null) item = list?.find(at, number('of')) ?? stateAt(run, at, number('of'));
+    if (at !== null && until !== null) axis.set(at, until);
+    else if (at !== null) axis.set(...around(at, item, scene));
     else if (from !== null && to !== null) axis.set(from, to);
     else axis.set(...run.window);
-    const [kind, row] = (view.get('item') ?? '').split('.');
-    const named = scene.items.has(kind, Number(row)) ? { kind, row: Number(row) } : null;
-    select(at === null ? named : lists[0]?.find(at, number('of')) ?? null, false);
+    select(item, false);
     if (at !== null) axis.cursor = at;
-    saved = JSON.stringify(current());
-    if (at !== null || from !== null) section.scrollIntoView();
+    saved = JSON.stringify(state());
+    if (isNew && (at !== null || Object.values(state()).some(Boolean))) reveal(item);
+  };
+
+  const isLine = (item) => item.kind === 'log' || item.kind === 'message';
+  // Scrolls to an item, and moves the focus to its panel.
+  const reveal = (item) => {
+    draw();
+    const place = item && isLine(item) ? list.view : panels[0].place;
+    place.focus({ preventScroll: true });
+    section.scrollIntoView();
+    const bar = item && (isLine(item) ? { top: 0, height: place.offsetHeight } : timelinePlace(item, scene));
+    const bottom = bar ? place.getBoundingClientRect().top + bar.top + bar.height : 0;
+    // The details cover the bottom of the window.
+    scrollBy(0, Math.max(0, bottom + details.offsetHeight + 16 - innerHeight));
+  };
+  const isFiltered = (item) => {
+    if (isLine(item)) return !list.has(item);
+    if (item.kind === 'op') return !scene.filter.op(item.row);
+    return item.kind === 'span' && !scene.filter.node(run.spans.node[item.row]);
   };
 
   const select = (item, move) => {
@@ -138,6 +162,7 @@ const explore = (section, run) => {
     // The button that had the focus is replaced.
     if (details.contains(document.activeElement)) box.querySelector('.lines')?.focus({ preventScroll: true });
     describe(details, scene, select);
+    if (item && isFiltered(item)) details.firstChild.append(' (hidden by a filter)');
     redraw();
   };
 
@@ -196,11 +221,23 @@ const explore = (section, run) => {
 
   matchMedia('(prefers-color-scheme: dark)').addEventListener('change', () => { scene.c = colours(); redraw(); });
   new ResizeObserver(redraw).observe(box);
-  // A link to a section of the page keeps the view.
-  addEventListener('hashchange', () => { if (location.hash === '' || location.hash.includes('=')) restore(); });
-  restore();
-  draw();
-  document.documentElement.dataset.explored = 'yes';
+  return { state, restore, draw };
+};
+
+// The time to show around a moment. A message is listed at the time of its sending, so that is included.
+const around = (time, item, { items }) => {
+  const reach = { message: Infinity, op: OF_OPERATION }[item?.kind];
+  if (!reach) return [time - AROUND, time + AROUND];
+  return [Math.max(items.from(item), time - reach) - AROUND, Math.min(items.to(item), time + reach) + AROUND];
+};
+
+// What stands for a step that has no line: a fact of the verdict, else the node's outage, else its role.
+const stateAt = ({ facts, spans }, time, node) => {
+  const fact = facts.findIndex((each) => each.time === time && (each.node ?? 0) === node);
+  if (fact >= 0) return { kind: 'fact', row: fact };
+  const rows = [...spans.from.keys()].filter((row) => spans.node[row] === node && spans.from[row] <= time && time <= spans.to[row]);
+  const row = rows.find((each) => spans.kind[each] >= 3 && spans.kind[each] <= 5) ?? rows.at(-1);
+  return row === undefined ? null : { kind: 'span', row };
 };
 
 // How much passes the filter, in words.
@@ -507,11 +544,14 @@ const brush = ({ place, canvas }, { axis }) => {
 
 const storyData = document.getElementById('story-data');
 const unfolded = storyData
-  ? decoded(storyData.textContent).then((folds) => useFolds(document.getElementById('story'), folds, readView, writeView))
+  ? decoded(storyData.textContent).then((folds) => useFolds(document.getElementById('story'), folds, saveView))
   : Promise.resolve();
 
 const section = document.getElementById('explore');
-Promise.all([decoded(document.getElementById('run-data').textContent), unfolded]).then(([data]) => {
+Promise.all([decoded(document.getElementById('run-data').textContent), unfolded]).then(([data, folds]) => {
   for (const hidden of section.querySelectorAll('[hidden]')) hidden.hidden = false;
-  explore(section, readRun(data));
+  const explorer = explore(section, readRun(data));
+  useView(folds ? [folds, explorer] : [explorer]);
+  explorer.draw();
+  document.documentElement.dataset.explored = 'yes';
 });

@@ -13,7 +13,7 @@ const leftOut = ({ messages, logs }) => {
   return parts.length > 0 ? `Far from the violation, ${parts.join(', and ')}. See the files of the run.` : '';
 };
 
-const makeLogs = (scene, box, { select, clear }) => {
+const makeLogs = (scene, box, { select, clear, changed }) => {
   const { run, axis } = scene;
   const { logs, messages } = run;
   const make = (name, className, parent) => {
@@ -39,18 +39,24 @@ const makeLogs = (scene, box, { select, clear }) => {
 
   const hidden = new Set();
   const topics = make('div', 'topics', box);
-  [...logs.topics, ...(messages ? ['messages'] : [])].forEach((topic, at) => {
+  const buttons = [...logs.topics, ...(messages ? ['messages'] : [])].map((topic, at) => {
     const button = make('button', `topic t${at % TOPIC_COLOURS}`, topics);
     button.type = 'button';
     button.textContent = topic;
-    button.setAttribute('aria-pressed', 'true');
     button.addEventListener('click', () => {
       if (!hidden.delete(at)) hidden.add(at);
-      button.setAttribute('aria-pressed', String(!hidden.has(at)));
       refilter();
       show();
+      changed();
     });
+    return button;
   });
+  // The topics that are turned off, as the URL has them.
+  const hiddenTopics = () => [...hidden].join('.');
+  const hideTopics = (list) => {
+    hidden.clear();
+    for (const at of buttons.keys()) if (list.split('.').includes(String(at))) hidden.add(at);
+  };
   const count = make('span', 'seen', topics);
   const view = make('div', 'lines', box);
   view.tabIndex = 0;
@@ -69,6 +75,7 @@ const makeLogs = (scene, box, { select, clear }) => {
     const passes = (line) => (isMessage(line) ? filter.message(line - logs.rows) : filter.node(nodeOf(line)));
     rows = all.filter((line) => !hidden.has(topicOf(line)) && passes(line));
     last = -1;
+    buttons.forEach((button, at) => button.setAttribute('aria-pressed', String(!hidden.has(at))));
   };
 
   const describe = (line, cell) => {
@@ -135,8 +142,8 @@ const makeLogs = (scene, box, { select, clear }) => {
 
   // The first line of a node in the millisecond from this time on.
   const find = (time, node) => {
-    for (let at = firstAt(rows, times, time); times[rows[at]] <= time + 1000; at++) {
-      if (nodeOf(rows[at]) === node) return itemOf(rows[at]);
+    for (let at = firstAt(all, times, time); times[all[at]] <= time + 1000; at++) {
+      if (nodeOf(all[at]) === node) return itemOf(all[at]);
     }
     return null;
   };
@@ -153,5 +160,5 @@ const makeLogs = (scene, box, { select, clear }) => {
     else return;
     event.preventDefault();
   });
-  return { refilter, show, find };
+  return { view, refilter, show, find, hiddenTopics, hideTopics, has: (item) => rows.includes(lineOf(item)) };
 };

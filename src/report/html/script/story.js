@@ -6,11 +6,10 @@ const BATCH = 200;
 /**
  * @param {HTMLElement} story
  * @param {string[][]} folds For each row, the HTML of the rows that it hides.
- * @param {() => URLSearchParams} readView
- * @param {(changes: Record<string, string>) => void} writeView
+ * @param {() => void} saveView
  */
 // biome-ignore lint/correctness/noUnusedVariables: explore.js calls it
-const useFolds = (story, folds, readView, writeView) => {
+const useFolds = (story, folds, saveView) => {
   /** @type {Map<number, HTMLElement>} */
   const opened = new Map();
   /** @type {(box: HTMLElement, rows: string[]) => void} */
@@ -49,14 +48,13 @@ const useFolds = (story, folds, readView, writeView) => {
   for (const button of buttons) {
     button.addEventListener('click', () => {
       set(button, !opened.has(Number(button.dataset.fold)));
-      writeView({ open: [...opened.keys()].join('.') });
+      saveView();
     });
   }
-  const restore = () => {
-    const open = (readView().get('open') ?? '').split('.');
+  /** @type {(view: URLSearchParams) => void} */
+  const restore = (view) => {
+    const open = (view.get('open') ?? '').split('.');
     for (const button of buttons) set(button, open.includes(String(button.dataset.fold)));
   };
-  // A link to a section of the page closes nothing.
-  addEventListener('hashchange', () => { if (location.hash.includes('=')) restore(); });
-  restore();
+  return { state: () => ({ open: [...opened.keys()].join('.') }), restore };
 };

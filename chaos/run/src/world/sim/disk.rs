@@ -5,7 +5,8 @@
 //! them, as when a volatile cache is lost.
 
 use chaos_node::{Action, Disk, MemoryDisk, Rng};
-use std::cell::OnceCell;
+use std::cell::{OnceCell, RefCell};
+use std::collections::BTreeMap;
 
 /// How often a crash keeps some of what was not synced, in millionths.
 const KEEPS_SOME: u32 = 300_000;
@@ -18,9 +19,27 @@ pub(super) struct SimDisk {
     unsynced: Vec<Action>,
     /// The file and the bit in it that reads wrong.
     flipped: Option<(String, usize)>,
+    /// The files that the node has read, while they are recorded for a story.
+    reads: Option<RefCell<Vec<String>>>,
 }
 
 impl SimDisk {
+    /// All files, with the writes that are not durable yet.
+    pub(super) fn contents(&self) -> BTreeMap<String, Vec<u8>> {
+        let disk = self.current();
+        let with_bytes = |file: String| disk.read(&file).map(|bytes| (file, bytes));
+        disk.files().into_iter().filter_map(with_bytes).collect()
+    }
+
+    pub(super) fn record_reads(&mut self) {
+        self.reads = Some(RefCell::default());
+    }
+
+    /// Stops recording reads. Returns the files in the order of their first reads.
+    pub(super) fn take_reads(&mut self) -> Vec<String> {
+        self.reads.take().unwrap_or_default().into_inner()
+    }
+
     /// Writes, without making it durable.
     pub(super) fn write(&mut self, action: Action) {
         if let Some(current) = self.current.get_mut() {
@@ -103,6 +122,11 @@ fn tear(action: &Action, rng: &mut Rng) -> Option<Action> {
 
 impl Disk for SimDisk {
     fn read(&self, file: &str) -> Option<Vec<u8>> {
+        if let Some(mut reads) = self.reads.as_ref().map(RefCell::borrow_mut)
+            && !reads.iter().any(|known| known == file)
+        {
+            reads.push(file.to_owned());
+        }
         let mut bytes = self.current().read(file)?;
         if let Some((_, bit)) = self.flipped.as_ref().filter(|(flipped, _)| flipped == file)
             && let Some(byte) = bytes.get_mut(bit / 8)

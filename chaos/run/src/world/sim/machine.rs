@@ -53,7 +53,7 @@ pub(super) struct Machine {
     pub(super) config: NodeConfig,
     /// The node, while it runs.
     node: Option<Box<dyn Node>>,
-    disk: SimDisk,
+    pub(super) disk: SimDisk,
     rng: TimedRng,
     /// For crashes. The node draws from `rng`.
     fate: TimedRng,

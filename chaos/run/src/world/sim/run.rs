@@ -353,6 +353,23 @@ impl<'a> Run<'a> {
         self.trace.push(Traced { time, node, clock, observation });
     }
 
+    /// [`Machine::step`], with a record of its trigger and of the files that a start reads.
+    #[cold]
+    fn recorded_step(&mut self, node: NodeId, call: Call<'_>, actions: &mut Vec<Action>) -> bool {
+        self.record_call(node, &call);
+        let is_start = matches!(call, Call::Start);
+        let machine = &mut self.machines[usize::from(node.0) - 1];
+        if is_start {
+            machine.disk.record_reads();
+        }
+        let dies = machine.step(self.now, call, actions);
+        if let (Some(steps), true) = (&mut self.steps, is_start) {
+            let read = machine.disk.take_reads();
+            steps.started(&machine.disk.contents(), read);
+        }
+        dies
+    }
+
     /// Begins the record of a step. That of a message began at its arrival.
     #[cold]
     fn record_call(&mut self, node: NodeId, call: &Call<'_>) {
@@ -381,9 +398,11 @@ impl<'a> Run<'a> {
     }
 
     pub(super) fn record_death(&mut self, node: NodeId) {
-        let is_up = self.machine(node).is_up();
-        if let (Some(steps), Some(messages), true) = (&mut self.steps, &mut self.messages, is_up) {
-            steps.died(self.now, node);
+        let machine = &self.machines[usize::from(node.0) - 1];
+        if let (Some(steps), Some(messages)) = (&mut self.steps, &mut self.messages)
+            && machine.is_up()
+        {
+            steps.died(self.now, node, machine.disk.contents());
             messages.died(self.now, node);
         }
     }
@@ -395,10 +414,10 @@ impl Run<'_> {
         let mut actions = self.actions.take().unwrap_or_default();
         let now = self.now;
         assert!(actions.is_empty(), "all actions of the last step were carried out or put off");
-        if self.steps.is_some() {
-            self.record_call(node, &call);
-        }
-        let dies = self.machine(node).step(now, call, &mut actions);
+        let dies = match self.steps {
+            Some(_) => self.recorded_step(node, call, &mut actions),
+            None => self.machine(node).step(now, call, &mut actions),
+        };
         match self.machine(node).troubles.step() {
             Some((fault, time)) if !actions.is_empty() => {
                 cold_path();

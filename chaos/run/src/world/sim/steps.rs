@@ -3,7 +3,7 @@
 //! Like the recorder of messages, it samples nothing and schedules nothing, so a run is the same with it and without it.
 
 use chaos_node::{Action, Nanos, NodeId, OperationId, Ticket};
-use chaos_plan::facts::steps::{Io, StepRecord, Trigger};
+use chaos_plan::facts::steps::{Io, Listing, StepRecord, Trigger};
 use chaos_property::Messages;
 use chaos_text::text::shortened;
 use rustc_hash::FxHashMap;
@@ -26,7 +26,11 @@ pub(super) struct StepRecorder {
     requests: FxHashMap<Ticket, OperationId>,
     variables: BTreeMap<NodeId, BTreeMap<String, String>>,
     unsynced: BTreeMap<NodeId, Vec<String>>,
+    /// For each node that is down, the time of its death and the files that it had written by then.
+    deaths: BTreeMap<NodeId, (Nanos, Files)>,
 }
+
+type Files = BTreeMap<String, Vec<u8>>;
 
 impl StepRecorder {
     /// `trigger` is None for a message that was not recorded.
@@ -43,6 +47,7 @@ impl StepRecorder {
             replies: Vec::new(),
             io: Vec::new(),
             changed: Vec::new(),
+            disk: None,
         });
     }
 
@@ -115,7 +120,30 @@ impl StepRecorder {
         self.observed += 1;
     }
 
-    pub(super) fn died(&mut self, time: Nanos, node: NodeId) {
+    /// The present step is a start on these files. After a death, it records what the crash did to them.
+    pub(super) fn started(&mut self, files: &Files, read: Vec<String>) {
+        let (Some(step), false) = (self.steps.last_mut(), self.is_full) else { return };
+        let Some((since, written)) = self.deaths.remove(&step.node) else { return };
+        let sizes = files.iter().map(|(file, bytes)| (file.clone(), bytes.len() as u64));
+        let mut listing = Listing {
+            files: sizes.take(Listing::MAX_FILES).collect(),
+            count: files.len(),
+            since,
+            read,
+            ..Listing::default()
+        };
+        for (file, bytes) in written {
+            match files.get(&file) {
+                None => listing.removed.push(file),
+                Some(found) if *found != bytes => listing.damaged.push(file),
+                Some(_) => {}
+            }
+        }
+        step.disk = Some(Box::new(listing));
+    }
+
+    pub(super) fn died(&mut self, time: Nanos, node: NodeId, written: Files) {
+        self.deaths.insert(node, (time, written));
         let unsynced = self.unsynced.remove(&node).unwrap_or_default();
         self.begin(time, node, Some(Trigger::Death(unsynced)));
     }
