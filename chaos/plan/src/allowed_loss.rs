@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum AllowedLoss {
-    /// Those of this time before a crash.
+    /// Those of this time before a crash or a failover.
     Recent(Nanos),
     /// Any message or job, as long as new ones arrive after the faults.
     Messages,
@@ -26,10 +26,10 @@ impl AllowedLoss {
     pub fn promise(self) -> String {
         match self {
             AllowedLoss::Recent(_) if self.window().is_none() => {
-                "linearizable, except that a crash may lose everything (`may_lose`)".to_owned()
+                "linearizable, except that a failover or a crash may lose everything (`may_lose`)".to_owned()
             }
             AllowedLoss::Recent(window) => {
-                format!("linearizable, except that a crash may lose its last {window} (`may_lose`)")
+                format!("linearizable, except that a failover or a crash may lose its last {window} (`may_lose`)")
             }
             AllowedLoss::Messages => {
                 "any message or job may be lost, but new ones arrive after the faults (`at_most_once`)".to_owned()
@@ -40,7 +40,7 @@ impl AllowedLoss {
     /// What it [excuses](crate::diagnostic::Diagnostic::WeakerPromise).
     pub(crate) fn unit(self) -> &'static str {
         match self {
-            AllowedLoss::Recent(_) => "writes before a crash were excused",
+            AllowedLoss::Recent(_) => "writes before a fault were excused",
             AllowedLoss::Messages => "never arrived",
         }
     }

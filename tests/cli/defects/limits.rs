@@ -2,6 +2,7 @@
 
 use super::evidence::STORE;
 use super::{RESTART, TCP, run, says, server};
+use crate::cli_support::Home;
 
 const KILL: &str = "kill: { nodes: [n1] }, start: { nodes: [n1] }";
 
@@ -88,7 +89,7 @@ fn the_search_outwaits_the_window_after_a_restart() {
         run(&workload, &format!("--exact --fail-fast -n {runs}"))
     };
     says(&campaign("once", "auto").code(1), "before the next crash, and `may_lose` is 31s");
-    says(&campaign("", "9").code(0), "except that a crash may lose its last 31s");
+    says(&campaign("", "9").code(0), "a crash may lose its last 31s");
 }
 
 #[test(slow, needs(Kernel, Python))]
@@ -96,6 +97,44 @@ fn the_search_exposes_a_store_that_saves_only_at_the_next_write() {
     let keys = "nodes: 1\nmay_lose: 31s\nrate: 20/s\nfaults: [kill: {}]";
     let workload = server("habits.py store trails", STORE, keys);
     says(&run(&workload, "--exact --fail-fast -n auto").code(1), "`may_lose` is 31s");
+}
+
+#[test(slow, needs(Kernel))]
+fn a_failover_may_lose_only_the_stated_time() {
+    // n1 copies the data to the standby n2, which takes over when n1 is silent for a second.
+    const NODE: &str = "mkdir -p live copy
+case $CHAOS_ID in
+  *1) while sleep 0.3; do touch beat; [ -e promoted ] || cp -r live/. copy; done;;
+  *) sleep 1; while rm beat; do sleep 1; done; touch promoted; rm -f live/*; cp -r copy/. live; exec sleep 999;;
+esac";
+    const WORKLOAD: &str = "target:
+  run: sh node.sh
+  client:
+    missing: none
+    command:
+      get: sh -c 'cat live/$1 2>/dev/null || echo none' - ${key}
+      put: sh -c 'echo $2 > live/$1' - ${key} ${value}
+nodes: 2
+keys: 1
+may_lose: 1s
+checks: [linearizable]
+steps:
+  - wait: 2s
+  - send: { op: put }
+  - wait: 2s
+  - send: { op: put }
+  - inject: { fault: { pause: { lasts: 3s } }, nodes: [n1] }
+  - wait: 3s
+  - send: { op: get }";
+    let run = |node: &str, workload: &str| {
+        let home = Home::new();
+        home.write("node.sh", node);
+        home.write("w.yaml", workload);
+        home.uncached("run w.yaml --exact -n 1 --seed 1 --no-shrink", &[])
+    };
+    run(NODE, WORKLOAD).code(0);
+    run(NODE, &WORKLOAD.replace("may_lose: 1s\n", "")).code(1);
+    says(&run(&NODE.replace("cp -r live/. copy", ":"), WORKLOAD).code(1), "before the next fault");
 }
 
 #[test(slow, needs(Kernel, Python))]

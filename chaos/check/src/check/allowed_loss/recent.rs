@@ -1,6 +1,7 @@
-//! `may_lose`: when a node crashes, each key may return to a value that it had within the window before.
+//! `may_lose`: at a crash or a failover, each key may return to a value that it had within the window before.
 //!
-//! [`rollback`] defines and checks that. This file decides which faults are crashes, and where their windows begin.
+//! [`rollback`] defines and checks that, and calls both a crash. This file decides which faults can cause one, and where
+//! their windows begin. chaos cannot see a failover, so in a store that has a standby any fault may have caused one.
 
 use super::Excused;
 use crate::check::{NO_TRAFFIC, anomaly};
@@ -16,14 +17,21 @@ use chaos_text::text::{bare, shortened};
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(crate) fn check(plan: &Plan, run: &Run<'_>, window: Nanos) -> Verdict {
-    let crashes = crashes(plan, run.execution, window);
+    let can_fail_over = can_fail_over(plan, run.execution);
+    let crashes = |with_failovers| crashes(plan, run.execution, window, with_failovers);
+    let (plain, crashes) = (crashes(false), crashes(can_fail_over));
     let events = refusals::as_reads(&run.execution.history, run.terms.model);
     let usual = || linearizable::check_events(run, &events);
     let Ok((kind, history)) = linearizable::history(&run.terms, &events) else { return usual() };
     if crashes.is_empty() || run.timeline.operations.iter().all(|one| one.ok().is_none()) {
         return usual();
     }
-    match rollback::check(kind, &history, &crashes, run.budget) {
+    let explain = |crashes: &[Crash]| rollback::check(kind, &history, crashes, run.budget);
+    // Failovers multiply the choices of the search, and most histories need none.
+    if plain != crashes && matches!(explain(&plain), Ok(Explained::All)) {
+        return Verdict::Valid;
+    }
+    match explain(&crashes) {
         Ok(Explained::All) => Verdict::Valid,
         Ok(Explained::Not(wrong)) => {
             let is_wrong = |one: &&Operation<'_>| {
@@ -31,7 +39,7 @@ pub(crate) fn check(plan: &Plan, run: &Run<'_>, window: Nanos) -> Verdict {
                     && one.end.map(|end| end.time) == wrong.ret
             };
             match run.timeline.operations.iter().rfind(is_wrong) {
-                Some(found) => violation(run, found, &crashes, window),
+                Some(found) => violation(run, found, &crashes, window, can_fail_over),
                 None => usual(),
             }
         }
@@ -43,7 +51,14 @@ pub(crate) fn check(plan: &Plan, run: &Run<'_>, window: Nanos) -> Verdict {
     }
 }
 
-fn violation(run: &Run<'_>, wrong: &Operation<'_>, crashes: &[Crash], window: Nanos) -> Verdict {
+fn violation(
+    run: &Run<'_>,
+    wrong: &Operation<'_>,
+    crashes: &[Crash],
+    window: Nanos,
+    can_fail_over: bool,
+) -> Verdict {
+    let cause = if can_fail_over { "fault" } else { "crash" };
     let (model, end) = (run.terms.model, wrong.end.unwrap_or(wrong.call));
     let earlier = &crashes[..crashes.partition_point(|crash| crash.from < end.time)];
     let is_safe = |write: &Operation<'_>| !is_recent(write, earlier);
@@ -58,7 +73,7 @@ fn violation(run: &Run<'_>, wrong: &Operation<'_>, crashes: &[Crash], window: Na
             let age = match earlier.iter().find(|crash| crash.to >= write.call.time) {
                 Some(crash) => {
                     let age = At(Nanos(crash.from.0).saturating_sub(acknowledged));
-                    format!("{age} before the next crash, and `may_lose` is {window}")
+                    format!("{age} before the next {cause}, and `may_lose` is {window}")
                 }
                 None => "and no node has crashed since".to_owned(),
             };
@@ -67,7 +82,7 @@ fn violation(run: &Run<'_>, wrong: &Operation<'_>, crashes: &[Crash], window: Na
         }
         None => (
             "impossible-result",
-            format!("which is impossible even if each crash lost its last {window} (`may_lose`)"),
+            format!("which is impossible even if each {cause} lost its last {window} (`may_lose`)"),
         ),
     };
     let result = end.error.clone().unwrap_or_else(|| end.value.to_string());
@@ -85,8 +100,8 @@ fn is_recent(write: &Operation<'_>, crashes: &[Crash]) -> bool {
 }
 
 pub(super) fn excused(plan: &Plan, execution: &Execution, window: Nanos) -> Excused {
-    let (crashes, mut writes) =
-        (crashes(plan, execution, window), plan.api_timeline(execution).operations);
+    let crashes = crashes(plan, execution, window, can_fail_over(plan, execution));
+    let mut writes = plan.api_timeline(execution).operations;
     writes.retain(|write| {
         write.call.f != plan.read
             && write.ok().is_some_and(|end| end.node.as_deref() != Some(INITIAL_STATE))
@@ -101,7 +116,7 @@ pub(super) fn excused(plan: &Plan, execution: &Execution, window: Nanos) -> Excu
 }
 
 /// In order of time. Those that overlap are cut into pieces.
-fn crashes(plan: &Plan, execution: &Execution, window: Nanos) -> Vec<Crash> {
+fn crashes(plan: &Plan, execution: &Execution, window: Nanos, with_failovers: bool) -> Vec<Crash> {
     let (faults, mut spans) = (of_store(plan, execution), Vec::new());
     for fault in &faults {
         let (Some(from), kind) = (fault.applied, fault.kind.as_str()) else { continue };
@@ -112,6 +127,9 @@ fn crashes(plan: &Plan, execution: &Execution, window: Nanos) -> Vec<Crash> {
             spans.push((from, from));
         } else if may_exit {
             spans.push((from, fault.ended.unwrap_or(Nanos::MAX).max(from)));
+        } else if with_failovers {
+            // A failover that began during the fault may finish just after it.
+            spans.push((from, fault.ended.map_or(Nanos::MAX, |ended| ended.max(from) + window)));
         }
     }
     let ends = BTreeSet::from_iter(spans.iter().flat_map(|(from, to)| [*from, *to]));
@@ -127,13 +145,27 @@ fn crashes(plan: &Plan, execution: &Execution, window: Nanos) -> Vec<Crash> {
     pieces.into_iter().map(crash).collect()
 }
 
-/// The faults of links, and of the nodes that serve clients or exchange traffic with another node.
-fn of_store<'a>(plan: &Plan, execution: &'a Execution) -> Vec<&'a FaultRecord> {
+/// The nodes that serve clients or exchange traffic with another node.
+fn members(plan: &Plan, execution: &Execution) -> BTreeSet<NodeId> {
     let notes = execution.trace.iter().filter(
         |traced| matches!(&traced.observation, Observation::Note { topic, .. } if topic == NO_TRAFFIC),
     );
     let silent = BTreeSet::from_iter(notes.map(|traced| traced.node));
-    let takes_part = |node: &NodeId| node.0 <= plan.serving() || !silent.contains(node);
+    let all = (1..=plan.nodes).map(NodeId);
+    all.filter(|node| node.0 <= plan.serving() || !silent.contains(node)).collect()
+}
+
+/// Whether one node could replace another. Nothing replaces the only node that clients ask, so an application with one
+/// database has no standby.
+fn can_fail_over(plan: &Plan, execution: &Execution) -> bool {
+    let has_single_entry = plan.serving() == 1 && !plan.target.has_client_program();
+    members(plan, execution).len() >= 2 + usize::from(has_single_entry)
+}
+
+/// The faults of the store's [members], and of the links between them.
+fn of_store<'a>(plan: &Plan, execution: &'a Execution) -> Vec<&'a FaultRecord> {
+    let members = members(plan, execution);
+    let takes_part = |node: &NodeId| members.contains(node);
     let concerns = |fault: &&FaultRecord| {
         let cuts = fault.cut.iter().any(|(from, to)| takes_part(from) && takes_part(to));
         fault.kind != idle::KIND.name
@@ -205,16 +237,39 @@ mod tests {
             ("put=a put=b get=a get=b", "kill", &[3100], "linearizable/stale-read"),
             ("put=a put=b get=z", "kill", &[2100], "linearizable/value-never-written"),
         ] {
-            let (mut plan, mut execution) = history("kv", operations);
-            plan.allowed_loss = Some(AllowedLoss::Recent(Nanos::from_millis(200)));
-            execution.nodes = vec![Default::default()];
-            execution.faults =
-                times.iter().map(|at| fault(kind, (*at, at + 100), &[1], &[])).collect();
-            let execution = Recorded::from(execution);
-            let outcomes = check(&plan, &execution, &Default::default());
-            let case = Case::new(plan, execution, outcomes, &BTreeSet::new());
-            let found = String::from_iter(case.failures.iter().map(|one| one.id.symptom()));
+            let found = symptom(1, operations, kind, times);
             assert_eq!(found, expected, "{operations}, {kind} at {times:?}");
         }
+    }
+
+    #[test]
+    fn a_failover_may_lose_its_window_and_nothing_else() {
+        for (operations, time, is_allowed) in [
+            ("put=a put=b get=a", 2100, true),
+            ("put=a put=b get=a", 1850, true),
+            ("put=a put=b get=a", 1500, false),
+            ("put=a put=b get=a", 2500, false),
+            ("put=a put=b get=null", 2100, false),
+            ("put=a put=b get=b get=a", 2100, false),
+            ("put=a put=b get=a get=b", 2100, false),
+        ] {
+            for kind in ["pause", "partition", "slow-link"] {
+                let found = symptom(2, operations, kind, &[time]);
+                assert_eq!(found.is_empty(), is_allowed, "{operations}, {kind} at {time}: {found}");
+            }
+        }
+    }
+
+    /// What a history violates, with faults of n1 at these times.
+    fn symptom(nodes: u16, operations: &str, kind: &str, times: &[u64]) -> String {
+        let (mut plan, mut execution) = history("kv", operations);
+        plan.nodes = nodes;
+        plan.allowed_loss = Some(AllowedLoss::Recent(Nanos::from_millis(200)));
+        execution.nodes = vec![Default::default(); nodes.into()];
+        execution.faults = times.iter().map(|at| fault(kind, (*at, at + 100), &[1], &[])).collect();
+        let execution = Recorded::from(execution);
+        let outcomes = check(&plan, &execution, &Default::default());
+        let case = Case::new(plan, execution, outcomes, &BTreeSet::new());
+        case.failures.iter().map(|one| one.id.symptom()).collect()
     }
 }
