@@ -28,7 +28,7 @@
 pub mod clock;
 mod links;
 
-pub use links::{Links, Passage};
+pub use links::{Delay, Links, Passage};
 
 use chaos_node::{Nanos, NodeId};
 use serde::{Deserialize, Serialize};

@@ -8,6 +8,27 @@ use std::num::NonZeroU64;
 const LONGEST_QUEUE: Nanos = Nanos::from_millis(250);
 const LONGEST_TRANSMISSION: Nanos = Nanos::from_secs(1);
 
+/// The longest time that a rule adds to the passage of a message.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Delay {
+    /// Later messages of the link wait behind this part.
+    pub in_order: Nanos,
+    /// Later messages overtake the message during this part.
+    pub hold: Nanos,
+}
+
+impl LinkParams {
+    pub fn longest_delay(&self) -> Delay {
+        let only_if = |applies, time| if applies { time } else { Nanos::ZERO };
+        let queue = only_if(self.bandwidth.is_some(), LONGEST_QUEUE + LONGEST_TRANSMISSION);
+        let copy = only_if(self.duplicate.0 > 0, self.jitter);
+        Delay {
+            in_order: queue + self.delay + self.jitter + copy,
+            hold: only_if(self.reorder.0 > 0, self.hold),
+        }
+    }
+}
+
 /// The directed links between all endpoints of one cluster. The last endpoint is that of all
 /// clients.
 #[derive(Clone, Debug)]

@@ -10,7 +10,7 @@ use chaos_node::behaviour::Api;
 use chaos_node::{Nanos, NodeId, Rng, Value};
 use chaos_plan::faults::NodeSpec;
 use chaos_plan::plan::script::ScriptStep;
-use chaos_plan::plan::{Baseline, Overtime, PLAN_VERSION, Plan, PlannedFault, Property, RULES};
+use chaos_plan::plan::{Baseline, Overtime, PLAN_VERSION, Plan, PlannedFault, Property};
 
 /// How often an option that the workload does not set differs from its default, in millionths.
 const VARIED: u32 = 500_000;
@@ -38,7 +38,7 @@ pub fn with_faults(workload: &Workload, seed: u64, faults: Vec<PlannedFault>) ->
     let [recovery, settle] = deadlines(workload);
     let mut plan = Plan {
         version: PLAN_VERSION,
-        rules: RULES,
+        rules: workload.sampling.rules(),
         workload: workload.name.clone(),
         seed,
         boot: None,

@@ -4,7 +4,7 @@
 //! version: it asks whether the rules have a feature.
 
 use super::{Workload, draw};
-use chaos_plan::plan::Plan;
+use chaos_plan::plan::{Plan, RULES};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -18,11 +18,12 @@ pub enum Sampling {
     V5,
     V6,
     V7,
+    V8,
 }
 
 impl Sampling {
-    pub const CURRENT: Sampling = Sampling::V7;
-    /// Those whose seeds may have other plans. Those of V5 have the fingerprints of V6.
+    pub const CURRENT: Sampling = Sampling::V8;
+    /// Those whose seeds may have other plans. Those of V5 have the fingerprints of V6, and those of V7 the ones of V8.
     const OLDER: [Sampling; 5] =
         [Sampling::V6, Sampling::V4, Sampling::V3, Sampling::V2, Sampling::V1];
 
@@ -33,6 +34,11 @@ impl Sampling {
 
     pub fn is_first(&self) -> bool {
         *self == Sampling::V1
+    }
+
+    /// The [`RULES`] by which its plans are executed.
+    pub(super) fn rules(self) -> u32 {
+        if self >= Sampling::V8 { RULES } else { 1 }
     }
 
     /// Whether victims are eligible, and at most one run in ten is fault-free.

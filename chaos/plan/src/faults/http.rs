@@ -11,7 +11,7 @@ use super::strike::{Strike, Struck, Tampering, Trouble};
 use super::{Between, Fault, Kind, Strikes};
 use crate::notation::units::{Percent, Time};
 use crate::notation::{Diagnostic, Spanned};
-use chaos_network::Ppm;
+use chaos_network::{Delay, Ppm};
 use chaos_node::Nanos;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -159,6 +159,11 @@ impl Strikes for Http {
             Outcome::Truncated => "kinds: [truncate]".to_owned(),
         };
         Some(vec![kind, format!("share: {}", self.share)])
+    }
+
+    fn longest_delay(&self) -> Option<Delay> {
+        let Outcome::Delay(in_order) = self.failure.outcome else { return None };
+        Some(Delay { in_order, ..Delay::default() })
     }
 
     fn trouble(&self) -> Option<Trouble> {

@@ -8,7 +8,7 @@ use super::strike::{Link, Strike, Struck};
 use super::{Between, Fault, Kind, Strikes};
 use crate::notation::units::{Bandwidth, Percent, Time};
 use crate::notation::{Diagnostic, LinksFile};
-use chaos_network::{LinkParams, Ppm};
+use chaos_network::{Delay, LinkParams, Ppm};
 use chaos_node::Nanos;
 use serde::{Deserialize, Serialize};
 use std::num::NonZeroU64;
@@ -135,6 +135,10 @@ impl Strikes for Links {
             let more = u64::from(share.0) * times;
             *share = Ppm(more.min(MOST_SHARE).max(u64::from(share.0)) as u32);
         }
+    }
+
+    fn longest_delay(&self) -> Option<Delay> {
+        Some(self.params.longest_delay())
     }
 
     fn milder(&self) -> Vec<Fault> {

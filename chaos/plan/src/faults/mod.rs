@@ -60,6 +60,7 @@ pub use victims::names;
 
 use crate::names::Names;
 use crate::notation::{Diagnostic, flow_mapping};
+use chaos_network::Delay;
 use chaos_node::{Nanos, NodeId};
 use chaos_property::Execution;
 use chaos_property::FaultRecord;
@@ -199,6 +200,11 @@ trait Strikes {
     /// Makes messages so many times later than the workload says, but by `most` at most.
     fn delay(&mut self, _times: u64, _most: Nanos) {}
 
+    /// How long a message can stay in flight after the end of the fault, if the fault delays messages.
+    fn longest_delay(&self) -> Option<Delay> {
+        None
+    }
+
     /// Whether its settings make sense for a cluster of so many nodes. Victims are checked elsewhere.
     fn is_possible(&self, _nodes: u16) -> bool {
         true
@@ -246,6 +252,11 @@ impl Fault {
     /// Makes messages so many times later than the workload says, but by `most` at most.
     pub fn delay(&mut self, times: u64, most: Nanos) {
         self.strikes_mut().delay(times, most);
+    }
+
+    /// How long a message can stay in flight after the end of the fault, if the fault delays messages.
+    pub fn longest_delay(&self) -> Option<Delay> {
+        self.strikes().longest_delay()
     }
 
     /// The same fault with this victim. None if it is aimed at links, or has another shape than an isolated node.
@@ -361,9 +372,11 @@ pub fn refusal(fault: &FaultRecord) -> Option<&str> {
     fault.what.split_once(": ").filter(|_| fault.applied.is_none()).map(|(_, reason)| reason)
 }
 
-/// Whether a recorded fault may have ended after the time of the faults, when clients send nothing.
+/// Whether a recorded fault, or a message that it delayed, may have outlasted the time of the faults, after which clients
+/// send nothing.
 pub fn may_overrun(fault: &FaultRecord) -> bool {
-    is_gradual(fault) || [command::KIND.name, idle::KIND.name].contains(&fault.kind.as_str())
+    let kinds = [command::KIND, idle::KIND, links::KIND, slow_link::KIND, http::KIND];
+    is_gradual(fault) || kinds.iter().any(|kind| kind.name == fault.kind)
 }
 
 impl Outage {

@@ -9,7 +9,7 @@ use super::strike::{Link, Strike, Struck};
 use super::{Kind, NodeSpec, Strikes};
 use crate::notation::Diagnostic;
 use crate::notation::units::Time;
-use chaos_network::LinkParams;
+use chaos_network::{Delay, LinkParams};
 use chaos_node::Nanos;
 use serde::{Deserialize, Serialize};
 
@@ -59,6 +59,10 @@ impl Strikes for SlowLink {
 
     fn delay(&mut self, times: u64, most: Nanos) {
         self.delay = later(self.delay, times, most);
+    }
+
+    fn longest_delay(&self) -> Option<Delay> {
+        Some(Delay { in_order: self.delay, ..Delay::default() })
     }
 
     fn victims_mut(&mut self) -> Option<&mut NodeSpec> {

@@ -63,9 +63,9 @@ pub use target::{TargetKind, TargetPlan};
 /// The version of the plan's format.
 pub const PLAN_VERSION: u32 = 1;
 
-/// The version of the rules by which the simulator executes a plan. Raise it with every change that makes
-/// a plan take another course, so that replays of saved failures can say so.
-pub const RULES: u32 = 1;
+/// The version of the rules by which a plan is executed. Raise it with every change that makes a plan execute
+/// differently, and keep the old behaviour for stored plans, as with [`Plan::excludes_own_time`].
+pub const RULES: u32 = 2;
 
 /// The most nodes that a cluster may have.
 pub const MOST_NODES: u16 = 25;
@@ -275,13 +275,17 @@ impl Plan {
             .then(|| NodeId(client as u16 % self.serving() + 1))
     }
 
-    /// Sixteen hexadecimal digits that identify the plan: a hash of its JSON. The first rules, the boot, the machine, the baseline and the
+    /// Whether deadlines exclude the time that chaos adds: that of delayed messages, and that of the final reads.
+    pub fn excludes_own_time(&self) -> bool {
+        self.rules >= 2
+    }
+
+    /// Sixteen hexadecimal digits that identify the plan: a hash of its JSON. The rules, the boot, the machine, the baseline and the
     /// checks of promises, refusals and assertions have no part in it, because plans did not always name them. Nor have pinned images, because
     /// a saved failure is meant to be tried on later builds.
     pub fn fingerprint(&self) -> String {
-        let rules = if self.rules == 1 { 0 } else { self.rules };
         let mut plan = Plan {
-            rules,
+            rules: 0,
             boot: None,
             machine: None,
             lineage: None,
@@ -480,6 +484,6 @@ mod tests {
         assert_ne!(one.fingerprint(), other.fingerprint());
         let ruled = |rules| Plan { rules, ..plan() }.fingerprint();
         assert_eq!(ruled(0), ruled(1), "saved failures name the fingerprints of such plans");
-        assert_ne!(ruled(1), ruled(2));
+        assert_eq!(ruled(1), ruled(2), "a regression is rerun by the present rules");
     }
 }

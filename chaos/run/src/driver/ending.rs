@@ -98,7 +98,7 @@ impl Driver<'_> {
         let since = match self.task() {
             // A drill may have killed the leader.
             Some(Task::Sample(Stage::Election)) => self.ending.disturbed,
-            _ => self.phases.healed.unwrap_or_default() + self.plan.settle,
+            _ => self.phases.healed.unwrap_or_default().max(self.last_arrival()) + self.plan.settle,
         };
         match self.task() {
             Some(Task::Sample(stage)) => {

@@ -4,6 +4,9 @@ use super::{Alarm, Command, Driver, Phase};
 use chaos_node::{Nanos, NodeId, Observation, Role};
 use chaos_plan::faults::{Order, View};
 
+/// Messages that arrive within this fraction of `recovery` do not postpone the final reads, but only their deadline.
+const SHORT_DELAY: u64 = 4;
+
 impl Driver<'_> {
     pub(super) fn observed(&mut self, node: NodeId, observation: &Observation) {
         match *observation {
@@ -64,12 +67,33 @@ impl Driver<'_> {
     }
 
     pub(super) fn end_healing(&mut self) {
-        if self.phase == Phase::Healing && !self.nemesis.is_waiting() {
-            self.phases.healed = Some(self.now);
-            if self.wait.overtime > Nanos::ZERO {
-                self.wait.outlast(&self.nemesis.records());
-            }
-            self.recover(0, self.now + self.plan.settle);
+        if self.phase != Phase::Healing || self.nemesis.is_waiting() {
+            return;
+        }
+        let last_arrival = self.last_arrival();
+        let in_flight = last_arrival.saturating_sub(self.now);
+        // The final reads can overlap a short delay, unless the cluster must have settled before them.
+        let overlap = match self.plan.settle {
+            Nanos::ZERO => self.plan.recovery / SHORT_DELAY,
+            _ => Nanos::ZERO,
+        };
+        if in_flight > overlap {
+            return self.wake(last_arrival, Alarm::Heal);
+        }
+        self.phases.healed = Some(self.now);
+        if self.wait.overtime > Nanos::ZERO {
+            self.wait.outlast(&self.nemesis.records());
+        }
+        self.recover(0, self.now + self.plan.settle);
+        self.exclude_until(last_arrival);
+    }
+
+    /// When the last message that a fault has delayed arrives, at the latest.
+    pub(super) fn last_arrival(&self) -> Nanos {
+        if self.plan.excludes_own_time() {
+            self.ready() + self.nemesis.last_arrival()
+        } else {
+            Nanos::ZERO
         }
     }
 

@@ -82,7 +82,45 @@ impl Driver<'_> {
     pub(super) fn recover(&mut self, deaths: usize, reads: Nanos) {
         (self.phase, self.wait.since) = (Phase::Recovery { deaths }, self.now);
         self.wait.begin(Stage::Reads, self.usual_end(), self.now);
+        (self.accounted, self.excluded) = (reads, Nanos::ZERO);
         self.wake(reads, Alarm::Client(self.reader()));
+    }
+
+    /// A client's attempt is over. chaos decides how many final reads there are, so the time of one that succeeds
+    /// extends the deadline. Failed attempts and the pauses between them use it up.
+    pub(super) fn exclude_read_time(&mut self, client: usize, attempt: &Attempt) {
+        if matches!(self.phase, Phase::Recovery { .. })
+            && client == self.reader()
+            && self.plan.excludes_own_time()
+            && !self.is_over(self.now)
+        {
+            if matches!(attempt, Attempt::Answered(Reply::Ok(_))) {
+                self.exclude_until(self.now);
+            }
+            self.accounted = self.accounted.max(self.now);
+        }
+    }
+
+    /// The time until then is added by chaos, and so extends the deadline of the final reads.
+    pub(super) fn exclude_until(&mut self, end: Nanos) {
+        let time = end.saturating_sub(self.accounted);
+        self.accounted += time;
+        self.excluded += time;
+        self.wait.usual += time;
+    }
+
+    /// The time of a recovery that the reads have just shown. If only the time that chaos added made it late, that is
+    /// subtracted. It still follows the last fault, which would otherwise count as a part of the drill.
+    fn time_of_recovery(&self) -> Nanos {
+        let is_late = self.now + self.excluded > self.wait.usual;
+        if is_late && (self.plan.has_deadline() || self.now <= self.wait.usual) {
+            return self
+                .now
+                .saturating_sub(self.excluded)
+                .max(self.wait.since + Nanos(1))
+                .min(self.now);
+        }
+        self.now
     }
 
     /// Replaces [`Driver::record_baseline`] if a fault has hit the boot, and the cluster does not serve yet. It gets the wait
@@ -107,7 +145,7 @@ impl Driver<'_> {
             && (self.plan.baseline.timed_keys.is_some() || waited.is_some())
             && done >= self.plan.timed_reads()
         {
-            self.served.get_or_insert(self.now);
+            self.served = self.served.or(Some(self.time_of_recovery()));
             self.pass_stage();
             self.wait.usual =
                 self.usual_end() + waited.unwrap_or_default().saturating_sub(self.now);
@@ -152,7 +190,8 @@ impl Driver<'_> {
             self.wait.usual = Nanos::MAX;
             return self.read_initial_state(0);
         }
-        self.phases.recovered.get_or_insert(self.served.unwrap_or(self.now));
+        let served = self.served.unwrap_or(self.time_of_recovery());
+        self.phases.recovered.get_or_insert(served);
         if deaths == 0 && self.plan.baseline.awaits_convergence {
             self.wait.continue_with(Stage::Convergence);
             self.converge(self.wait.since + self.plan.settle);

@@ -199,6 +199,10 @@ pub struct Driver<'a> {
     wait: Wait,
     /// When the [timed reads](Plan::timed_reads) were done, if more follow.
     served: Option<Nanos>,
+    /// Up to when the time of the final reads is divided between the cluster and chaos.
+    accounted: Nanos,
+    /// The share of chaos: delayed messages and successful reads.
+    excluded: Nanos,
     /// The leader of the newest term.
     leader: Option<(u64, NodeId)>,
     nemesis: Nemesis,
@@ -236,7 +240,7 @@ enum Phase {
     },
     Baseline,
     Faults,
-    /// Their time is over, but a node still shuts down or a command still runs.
+    /// Their time is over, but a node still shuts down, a command still runs, or a delayed message is in flight.
     Healing,
     /// The reader reads all keys, after so many deaths of the drill.
     Recovery {
@@ -291,6 +295,8 @@ impl<'a> Driver<'a> {
             phases: Phases::default(),
             wait: Wait::new(plan, (cluster.limits)(Trouble::Time).is_none()),
             served: None,
+            accounted: Nanos::ZERO,
+            excluded: Nanos::ZERO,
             leader: None,
             nemesis: Nemesis::new(plan, cluster.limits),
             quiet_until: Nanos::ZERO,
@@ -378,7 +384,7 @@ impl<'a> Driver<'a> {
                 self.schedule_nemesis();
             }
             Event::Alarm(Alarm::Script) => {}
-            Event::Alarm(Alarm::Heal) if self.phase != Phase::Faults => {}
+            Event::Alarm(Alarm::Heal) if self.phase != Phase::Faults => self.end_healing(),
             Event::Alarm(Alarm::Heal) => self.heal(),
             Event::LoadEnded => self.end_early(),
             Event::Alarm(Alarm::Burst) => self.continue_bursts(),
@@ -447,6 +453,7 @@ impl<'a> Driver<'a> {
             return self.continue_bursts();
         }
         let attempt = self.understand(client, attempt);
+        self.exclude_read_time(client, &attempt);
         let is_response = matches!(attempt, Attempt::Answered(Reply::Fail(_)));
         if self.has_slow_reads {
             self.note_response(client, &attempt);
@@ -588,6 +595,8 @@ mod tests {
     use chaos_node::{Role, Value};
     use chaos_plan::facts::notes::Note;
     use chaos_plan::faults::NodeSpec;
+    use chaos_plan::faults::slow_link::SlowLink;
+    use chaos_plan::plan::Moment;
     use chaos_plan::testing::plan;
 
     fn started(plan: &Plan, now: Nanos) -> Driver<'_> {
@@ -667,6 +676,39 @@ mod tests {
         assert_eq!(recovery_of(&plan, delay, false), None);
         plan.baseline.timed_keys = Some(3);
         assert_eq!(recovery_of(&plan, delay, false), Some(delay * 3));
+    }
+
+    #[test]
+    fn successful_reads_do_not_count_against_the_deadline() {
+        let (final_reads, at) = ((0..40).map(Value::Int).collect(), Nanos::from_millis);
+        let (rules, clients) = (chaos_plan::plan::RULES, Vec::new());
+        let mut plan = Plan { rules, final_reads, recovery: at(1000), clients, ..plan() };
+        assert_eq!(recovery_of(&plan, at(200), false), Some(Nanos(1)));
+        plan.recovery = at(100);
+        assert_eq!(recovery_of(&plan, at(200), false), None, "the first read is late");
+    }
+
+    #[test]
+    fn a_short_delay_postpones_only_the_deadline_and_a_long_one_the_end_of_the_faults() {
+        let (at, rules) = (Nanos::from_millis, chaos_plan::plan::RULES);
+        for (delay, is_healed) in [(at(500), true), (at(501), false)] {
+            let fault = SlowLink { victims: NodeSpec::One, delay }.into();
+            let faults = vec![PlannedFault {
+                at: at(0),
+                when: Moment::Anytime,
+                lasts: at(9000),
+                fault,
+                draw: 0,
+            }];
+            let plan = Plan { rules, faults, recovery: at(2000), ..plan() };
+            let mut driver = started(&plan, at(0));
+            driver.on(at(0), Event::Alarm(Alarm::Nemesis));
+            driver.on(at(1000), Event::Alarm(Alarm::Heal));
+            assert_eq!(driver.phases.healed.is_some(), is_healed);
+            driver.on(at(1000) + delay, Event::Alarm(Alarm::Heal));
+            let deadline = at(3000) + delay;
+            assert!(!driver.is_over(deadline) && driver.is_over(deadline + Nanos(1)));
+        }
     }
 
     #[test]

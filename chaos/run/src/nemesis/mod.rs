@@ -13,6 +13,7 @@
 //! A graceful shutdown and a command take time. Such a fault ends only when the world has reported that
 //! ([`Nemesis::executed`]).
 
+mod delays;
 mod drill;
 #[cfg(test)]
 mod link_tests;

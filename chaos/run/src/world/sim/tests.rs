@@ -1,6 +1,8 @@
 //! What faults inside machines do to a node that ticks.
 
 use super::{execute, execute_recorded, execute_unless};
+use chaos_check::check::{Status, check};
+use chaos_checker::Budget;
 use chaos_node::{
     ConfigError, Context, Mark, Nanos, Node, NodeConfig, NodeId, Observation, Reply, Request,
     Target, Ticket, Timer, Value,
@@ -290,5 +292,35 @@ fn plans_take_the_course_that_their_rules_define() {
         ..calm(&targets)
     };
     let hash = execute(&plan, &targets).trace_hash.expect("a hash").to_string();
-    assert_eq!((RULES, hash.as_str()), (1, "f031210afc16e2ea"));
+    assert_eq!((RULES, hash.as_str()), (2, "f031210afc16e2ea"));
+}
+
+/// The properties that a seed of a workload does not pass, by the present rules and by the first ones.
+fn failures_by_rules(text: &str, seed: u64) -> [Vec<&'static str>; 2] {
+    let targets = crate::test_targets();
+    let plan = draw::plan(&load("w.yaml", text, &targets).expect("a right workload"), seed);
+    [RULES, 1].map(|rules| {
+        let plan = Plan { rules, ..plan.clone() };
+        let outcomes = check(&plan, &execute(&plan, &targets), &Budget::default());
+        let failed = outcomes.chunks(1).filter(|outcome| Status::of(outcome) != Status::Valid);
+        failed.map(|outcome| outcome[0].property.name()).collect()
+    })
+}
+
+#[test]
+fn deadlines_count_from_the_arrival_of_the_last_delayed_message() {
+    for (target, check) in [("raft", "recovery"), ("bully", "termination")] {
+        let text = format!(
+            "target: {target}\nrate: 10/s\nchecks: [{check}]\n\
+             steps: [inject: {{ fault: {{ links: {{ delay: 9s, lasts: 1s }} }} }}, kill: {{ nodes: [n5] }}, wait: 1s]"
+        );
+        assert_eq!(failures_by_rules(&text, 1), [vec![], vec![check]], "{target}");
+    }
+}
+
+#[test]
+fn the_final_reads_of_many_keys_are_no_late_recovery() {
+    let text = "target: raft\nnodes: 3\nkeys: 200\nduration: 500ms\nnetwork: { delay: 10ms }\n\
+                faults: []\ndrill: true\nchecks: [recovery]";
+    assert_eq!(failures_by_rules(text, 1), [vec![], vec!["recovery"]]);
 }
