@@ -417,6 +417,11 @@ diagnostics! {
     => ("after the faults of run {run} the system did {after} operations a minute, and without them {before}, which is {factor} times as many"),
     fix: "Look for workers or connections that were lost in a fault and never replaced";
 
+    /// A worker kept a connection to a service open before the faults, and had none after them.
+    Warning "connection-lost" ConnectionLost { worker: String, service: String }
+    => ("`{worker}` lost its connection to `{service}` and did not reconnect, so it may be stuck"),
+    fix: "Let the worker reconnect after an error or a timeout. If it only connects when it has work, add a client that gives it some";
+
     /// One accepted id covers crashes at different lines of a function.
     Warning "accepted-crash-varies" AcceptedCrashVaries { id: String, sites: Vec<String> }
     => ("the accepted `{id}` has covered crashes at {}", listed(sites)),

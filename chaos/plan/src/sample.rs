@@ -26,6 +26,8 @@ pub enum Probe {
     Process(String),
     /// A worker keeps sending.
     Traffic,
+    /// A worker has a TCP connection to the service of this name.
+    Connection(String),
     HealthCheck,
     /// The live nodes agree on one leader.
     Election,

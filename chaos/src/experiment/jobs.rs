@@ -51,9 +51,9 @@ impl Watch {
             ServiceKind::Server => {
                 !crashed.contains(node) && unhealthy.contains(node) && state.processes() > 1
             }
-            ServiceKind::Worker | ServiceKind::Job => {
-                crashed.contains(node) || unhealthy.contains(node)
-            }
+            ServiceKind::Worker => crashed.contains(node) || unhealthy.contains(node),
+            // It had finished, and an upgrade ran it again.
+            ServiceKind::Job => false,
         });
         states
     }

@@ -333,7 +333,7 @@ impl TargetReader<'_> {
             profiles: raw.profiles.clone().map(|it| it.value).unwrap_or_default(),
             serving: raw.service.clone().map(|it| it.value.0).unwrap_or_default(),
             without: raw.without.clone().map(|it| it.value).unwrap_or_default(),
-            published: Vec::new(),
+            ..ComposePlan::default()
         };
         let mistake = |Mistake { key, message }| {
             self.document.mistake(service.filter(|_| key == "service").unwrap_or(place), message)

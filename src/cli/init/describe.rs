@@ -105,12 +105,9 @@ mod tests {
                 port,
             });
             let compose = ComposePlan {
-                upgrade: None,
-                files: Vec::new(),
-                profiles: Vec::new(),
-                without: Vec::new(),
                 serving: vec!["a1".to_owned(), "a2".to_owned()],
                 published: published.collect(),
+                ..ComposePlan::default()
             };
             host_ports(&compose, 80)
         };

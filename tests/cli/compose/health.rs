@@ -67,6 +67,19 @@ fn a_worker_that_polled_must_poll_again() {
 }
 
 #[test(slow, needs(Kernel, Program(BUSYBOX)))]
+fn a_worker_that_does_not_reconnect_is_named_and_has_no_time_to_recover() {
+    for (pause, is_stuck) in [("999", true), ("8", false)] {
+        // A shell blocks on its connection, and then pauses before it opens another.
+        let connect = "exec nc db 80 -e sh -c";
+        let script = format!(r#"{connect} "read job; sleep {pause}; {connect} \"read job\"""#);
+        let ended = beside_db(&script, "").run(OUTAGE, "--exact").code(0);
+        let words = ended.words();
+        assert_eq!(words.contains("`app` lost its connection to `db`"), is_stuck, "{ended}");
+        assert_eq!(words.contains("recovery kill of db"), !is_stuck, "{ended}");
+    }
+}
+
+#[test(slow, needs(Kernel, Program(BUSYBOX)))]
 fn the_port_of_a_helper_does_not_stand_for_the_service() {
     let script = "httpd -p 4369; mkdir /lock || sleep 999; sleep 6; exec httpd -f -p 5672";
     let project = Project::new(&format!(

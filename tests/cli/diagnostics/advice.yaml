@@ -433,6 +433,7 @@ tested_by:
   nodes-unconnected: defects::evidence::copies_of_a_single_server_are_named
   release-ignored: defects::evidence::a_lock_is_blamed_only_for_what_chaos_understood
   throughput-lost: defects::evidence::a_fraction_of_the_throughput_is_a_warning
+  connection-lost: compose::health::a_worker_that_does_not_reconnect_is_named_and_has_no_time_to_recover
   log-buffered: logs::a_program_that_cannot_be_flushed_is_named_and_tried_with_a_terminal
   never-joined: defects::a_cluster_that_never_formed_is_unknown
   loss-unnoticed: defects::the_positive_control_warns_of_data_that_no_fault_reaches

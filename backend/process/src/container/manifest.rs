@@ -12,7 +12,7 @@ use std::path::PathBuf;
 pub struct Manifest {
     /// By the name of the role, which is empty for a target without roles.
     pub containers: BTreeMap<String, Container>,
-    /// The new versions of those that the fault `upgrade` replaces. The network and the lifecycle stay the old ones.
+    /// The new versions of those that the fault `upgrade` replaces.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub upgrades: BTreeMap<String, Container>,
     /// The tree with bind mounts, secrets and configs.
@@ -196,6 +196,9 @@ pub struct Lifecycle {
     /// Whether its network has an [owner](Network::owner).
     #[serde(skip)]
     pub is_sidecar: bool,
+    /// That of its new version, if the fault `upgrade` replaces it.
+    #[serde(skip)]
+    pub upgraded: Option<Box<Lifecycle>>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -276,7 +279,7 @@ impl Manifest {
 
     /// The longest [`Check::startup`].
     pub fn startup(&self) -> Nanos {
-        let checks = self.containers.values().filter_map(|it| it.lifecycle.check.as_ref());
+        let checks = self.all_versions().filter_map(|it| it.lifecycle.check.as_ref());
         checks.map(Check::startup).max().unwrap_or_default()
     }
 

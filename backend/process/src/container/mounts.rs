@@ -10,6 +10,8 @@ use std::path::Path;
 
 pub(super) struct Mounts<'a> {
     project: &'a Project,
+    /// The project after the fault `upgrade`.
+    upgraded: &'a Project,
     directory: &'a Path,
     /// Those of the user's environment.
     secrets: &'a BTreeMap<String, String>,
@@ -22,12 +24,12 @@ pub(super) struct Mounts<'a> {
 
 impl<'a> Mounts<'a> {
     pub(super) fn new(
-        project: &'a Project,
+        [project, upgraded]: [&'a Project; 2],
         directory: &'a Path,
         secrets: &'a BTreeMap<String, String>,
     ) -> Mounts<'a> {
         let (entries, names, warnings) = Default::default();
-        Mounts { project, directory, secrets, entries, names, warnings }
+        Mounts { project, upgraded, directory, secrets, entries, names, warnings }
     }
 
     /// The first file that a service needs, but that does not exist.
@@ -122,11 +124,13 @@ impl<'a> Mounts<'a> {
         Source::Files { name, is_shared }
     }
 
-    /// Whether several nodes mount the same, and one of them may write.
+    /// Whether several nodes mount the same in any of their versions, and one of them may write.
     fn is_shared(&mut self, mount: &compose::Mount, label: &str) -> bool {
         let (mut nodes, mut is_written) = (0, false);
         for service in &self.project.services {
-            let mut same = service.mounts.iter().filter(|it| it.source == mount.source).peekable();
+            let new = self.upgraded.services.iter().filter(|new| new.name == service.name);
+            let mounts = service.mounts.iter().chain(new.flat_map(|new| &new.mounts));
+            let mut same = mounts.filter(|it| it.source == mount.source).peekable();
             nodes += same.peek().map_or(0, |_| service.replicas);
             is_written |= same.any(|it| !it.read_only);
         }

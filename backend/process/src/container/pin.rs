@@ -58,7 +58,7 @@ pub fn pin(server: &ServerPlan, sources: &Sources<'_>) -> Result<String, PinErro
         project: &project,
         directory: &directory,
         images: Vec::new(),
-        mounts: Mounts::new(&project, &directory, &from_environment),
+        mounts: Mounts::new(versions, &directory, &from_environment),
         warnings: project.problems.warnings.clone(),
     };
     let mut containers = BTreeMap::new();
@@ -66,7 +66,7 @@ pub fn pin(server: &ServerPlan, sources: &Sources<'_>) -> Result<String, PinErro
         containers.insert(service.name.clone(), pinner.container(service)?);
     }
     pinner.name_ignored_keys();
-    let upgrades = pinner.upgrades(&upgraded, &containers)?;
+    let upgrades = pinner.upgrades(server, &upgraded, &containers)?;
     pinner.warnings.append(&mut pinner.mounts.warnings);
     let entries = &pinner.mounts.entries;
     let snapshot = (!entries.is_empty()).then(|| store.snapshot(entries, &excluded));
@@ -146,6 +146,7 @@ impl<'a> Pinner<'a> {
     /// The containers of the services that differ in the upgraded project.
     fn upgrades(
         &mut self,
+        server: &ServerPlan,
         upgraded: &'a Project,
         old: &BTreeMap<String, Container>,
     ) -> Result<BTreeMap<String, Container>, PinError> {
@@ -156,12 +157,21 @@ impl<'a> Pinner<'a> {
             // Its default name is that of the old image, which `--images` may supply.
             service.image.get_or_insert_with(|| self.default_image(&service.name) + "-upgrade");
             let (container, label) = (self.container(&service)?, label(&service));
-            if container.lifecycle.is_job {
-                self.warnings
-                    .insert(format!("{label} is a job, so it does not run again in an upgrade"));
-            } else if container == old[&service.name] {
+            if container == old[&service.name] {
                 self.warnings
                     .insert(format!("`upgrade` changes nothing in the container of {label}"));
+            }
+            let serves =
+                server.compose.as_ref().is_some_and(|plan| plan.serving.contains(&service.name));
+            let (was, is) = (&old[&service.name].network, &container.network);
+            for (what, has_changed) in [
+                ("`ipv4_address`", was.addresses != is.addresses),
+                ("`network_mode`", was.owner != is.owner),
+                ("port for clients", serves && was.port != is.port),
+            ] {
+                if has_changed {
+                    self.warnings.insert(format!("{label} keeps its old {what} in an upgrade"));
+                }
             }
             upgrades.insert(service.name, container);
         }
@@ -348,6 +358,7 @@ impl<'a> Pinner<'a> {
             },
             announces: false,
             is_sidecar: false,
+            upgraded: None,
         }
     }
 

@@ -2,7 +2,7 @@
 
 use crate::compose::{self, Condition, Project, Selection, Service};
 use chaos_node::Nanos;
-use chaos_plan::faults::Kind;
+use chaos_plan::faults::{Kind, upgrade};
 use chaos_plan::notation::did_you_mean;
 use chaos_plan::plan::MOST_NODES;
 use chaos_plan::plan::server::{ComposePlan, Mistake, PublishedPort, RolePlan};
@@ -50,14 +50,22 @@ pub fn read(workload: &str, mut plan: ComposePlan) -> Result<targets::Project, M
         .map_err(|message| Mistake { key: "service", message })?;
     let place = |it: &&Service| plan.serving.iter().position(|name| *name == it.name);
     services.sort_by_key(|service| place(service).unwrap_or(usize::MAX));
+    let mut replaced = services.clone();
+    replaced.retain(|service| !upgraded.services.contains(service));
+    let changed = BTreeSet::from_iter(replaced.iter().map(|service| &service.name));
+    // The backend runs changed jobs along with the services. Without a service, the nemesis must pick the jobs.
+    if !replaced.iter().all(|service| is_job(service, &project)) {
+        replaced.retain(|service| !is_job(service, &project));
+    }
     let role = |service: &&Service| RolePlan {
         name: service.name.clone(),
         nodes: service.replicas as u16,
-        faults: faults(service, &project),
-        upgrade: plan.upgrade.clone().filter(|_| !upgraded.services.contains(service)),
+        faults: faults(service, &project, replaced.contains(service)),
+        upgrade: plan.upgrade.clone().filter(|_| changed.contains(&service.name)),
         ..RolePlan::default()
     };
     let roles = services.iter().map(role).collect();
+    plan.upgrade_order = upgrade_order(&replaced, &upgraded);
     for service in &services {
         let ports = service.ports.iter().filter(|port| port.is_published && port.is_tcp);
         plan.published.extend(ports.map(|port| PublishedPort {
@@ -66,19 +74,36 @@ pub fn read(workload: &str, mut plan: ComposePlan) -> Result<targets::Project, M
             port: port.number,
         }));
     }
-    let periods = services.iter().filter_map(|service| service.health.as_ref()?.start_period);
+    let versions = project.services.iter().chain(&upgraded.services);
+    let periods = versions.filter_map(|service| service.health.as_ref()?.start_period);
     let start_period = periods.max().map_or(Nanos::ZERO, Nanos::from);
     Ok(targets::Project { roles, plan, start_period })
 }
 
+/// See [`ComposePlan::upgrade_order`].
+fn upgrade_order(replaced: &[&Service], upgraded: &Project) -> BTreeSet<(String, String)> {
+    let mut order = BTreeSet::new();
+    for later in replaced {
+        let (mut seen, mut unvisited) = (BTreeSet::new(), vec![&later.name]);
+        while let Some(name) = unvisited.pop() {
+            let service = upgraded.services.iter().filter(|service| service.name == *name);
+            let needed = service.flat_map(|service| service.depends_on.keys());
+            unvisited.extend(needed.filter(|name| seen.insert(*name)));
+        }
+        let earlier = replaced.iter().filter(|service| seen.contains(&service.name));
+        order.extend(earlier.map(|earlier| (earlier.name.clone(), later.name.clone())));
+    }
+    order
+}
+
 /// The faults that may be injected into a service, unless all may.
-fn faults(service: &Service, project: &Project) -> Option<Vec<String>> {
+fn faults(service: &Service, project: &Project, is_replaced: bool) -> Option<Vec<String>> {
     /// These reach a sidecar through the owner of its network.
     const OF_NETWORK: [&str; 7] =
         ["dns", "http", "links", "partition", "reset", "slow-link", "split"];
     if is_job(service, project) {
         // It has exited before the faults begin.
-        return Some(Vec::new());
+        return Some(Vec::from_iter(is_replaced.then(|| upgrade::KIND.name.to_owned())));
     }
     service.network_owner.as_ref()?;
     let kinds = Kind::ALL.iter().filter(|kind| !OF_NETWORK.contains(&kind.name));

@@ -33,6 +33,32 @@ pub(super) fn own_listeners(pids: &[i32]) -> BTreeSet<SocketAddr> {
     table.lines().filter(is_own).filter_map(listener).collect()
 }
 
+/// One end of a TCP connection.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Connection {
+    local: SocketAddr,
+    remote: SocketAddr,
+}
+
+impl Connection {
+    /// Its other end.
+    pub(super) fn reversed(self) -> Connection {
+        Connection { local: self.remote, remote: self.local }
+    }
+}
+
+/// The established connections in the network namespace of a process, without those to its own loopback device.
+pub(super) fn connections(pid: i32) -> BTreeSet<Connection> {
+    const ESTABLISHED: &str = "01";
+    let connection = |row: &str| {
+        let fields: Vec<&str> = row.split_whitespace().collect();
+        let [_, local, remote, ESTABLISHED, ..] = fields[..] else { return None };
+        let (local, remote) = (address(local)?, address(remote)?);
+        (!remote.ip().is_loopback()).then_some(Connection { local, remote })
+    };
+    sockets(pid, "tcp").lines().filter_map(connection).collect()
+}
+
 /// Whether anything has bound this UDP port in the network namespace of a process.
 pub(super) fn has_udp_port(pid: i32, port: u16) -> bool {
     let has_port = |local: &str| local.ends_with(&format!(":{port:04X}"));
@@ -53,7 +79,7 @@ fn sockets(pid: i32, protocol: &str) -> String {
     table("").unwrap_or_default() + &table("6").unwrap_or_default()
 }
 
-/// Reads `0: 0100007F:2329 00000000:0000 0A …`. The address is printed as words in the machine's byte order.
+/// Reads `0: 0100007F:2329 00000000:0000 0A …`.
 fn listener(row: &str) -> Option<SocketAddr> {
     const LISTEN: &str = "0A";
     let fields: Vec<&str> = row.split_whitespace().collect();
@@ -61,7 +87,12 @@ fn listener(row: &str) -> Option<SocketAddr> {
     if inode.parse().is_ok_and(is_placeholder) {
         return None;
     }
-    let (address, port) = local.split_once(':')?;
+    address(local)
+}
+
+/// Reads `0100007F:2329`. The IP address is printed as words in the machine's byte order.
+fn address(field: &str) -> Option<SocketAddr> {
+    let (address, port) = field.split_once(':')?;
     let word =
         |at: usize| Some(u32::from_str_radix(address.get(at..at + 8)?, 16).ok()?.to_ne_bytes());
     let ip = match address.len() {

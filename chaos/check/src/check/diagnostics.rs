@@ -8,6 +8,7 @@ use chaos_client::INITIAL_STATE;
 use chaos_node::{Nanos, Observation, is_transaction};
 use chaos_plan::diagnostic::Diagnostic;
 use chaos_plan::facts::notes::Note;
+use chaos_plan::facts::probe::{Samples, Stage};
 use chaos_plan::facts::{Recorded, RecordedRun};
 use chaos_plan::plan::Plan;
 use chaos_property::{Run, Timeline, Verdict};
@@ -107,6 +108,12 @@ fn tolerated(plan: &Plan, run: &RecordedRun<'_>) -> Vec<Diagnostic> {
         super::timeliness::time_to_converge(run.execution)
             .map(|time| Diagnostic::LateConvergence { time }),
     );
+    if let Some((_, samples)) = Samples::of(run.execution, Stage::Services) {
+        all.extend(samples.disconnected().map(|(worker, service)| Diagnostic::ConnectionLost {
+            worker: plan.target.names().of(worker),
+            service: service.to_owned(),
+        }));
+    }
     if plan.target.server.is_some() && overlap::ends_in_doubt(run) {
         all.push(Diagnostic::LeaderUnconfirmed);
     }

@@ -18,7 +18,8 @@ use chaos_property::{Execution, FaultRecord};
 const PROMPT: Nanos = Nanos::from_millis(500);
 const PROMPT_SERVICES: Nanos = Nanos::from_millis(2500);
 
-/// Those of a valid run. A fault has none if another one outlasts it, or begins before the cluster has recovered.
+/// Those of a valid run. A fault has none if another one outlasts it, or begins before the cluster has recovered. The last
+/// fault has none if a worker has not reconnected.
 pub fn recoveries(plan: &Plan, execution: &Recorded) -> Vec<Recovery> {
     let period = |fault: &FaultRecord| fault.applied.zip(fault.ended.or(execution.phases.healed));
     let effective = before_drill(execution).iter().filter(|fault| fault.effect.is_some());
@@ -71,7 +72,11 @@ fn fully_recovered(plan: &Plan, execution: &Recorded, since: Nanos) -> Option<Na
     if plan.baseline.is_empty() && plan.target.server.is_none() {
         return served;
     }
-    for (_, Samples { stage, began, settled, .. }) in Samples::all(execution) {
+    for (_, samples) in Samples::all(execution) {
+        if samples.disconnected().next().is_some() {
+            return None;
+        }
+        let Samples { stage, began, settled, .. } = samples;
         let prompt = if stage == Stage::Services { PROMPT_SERVICES } else { PROMPT };
         if settled > began + prompt || (served.is_none() && stage != Stage::Reads) {
             served = served.max(Some(settled));

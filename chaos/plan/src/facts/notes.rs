@@ -125,6 +125,9 @@ pub struct ServiceState {
     pub ports: BTreeSet<u16>,
     /// Whether it has no port, and keeps sending.
     pub polls: bool,
+    /// The services to which it keeps a connection open, if it has no port.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub peers: BTreeSet<String>,
     /// The number of its processes, by the name of their program.
     pub programs: BTreeMap<String, usize>,
 }
@@ -173,6 +176,7 @@ impl ServiceState {
             probes.extend(std::iter::repeat_n(Probe::Process(name.clone()), *count));
         }
         probes.extend(self.polls.then_some(Probe::Traffic));
+        probes.extend(self.peers.iter().cloned().map(Probe::Connection));
         probes.into_iter().map(|probe| Sample::new(probe, node, Ok(()))).collect()
     }
 

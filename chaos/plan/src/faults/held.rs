@@ -2,6 +2,7 @@
 
 use super::Order;
 use super::command::{Command, Stage};
+use crate::plan::server::ServerPlan;
 use chaos_node::NodeId;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,6 +22,8 @@ pub struct Done {
     /// The nodes that have changed their version in this round of an upgrade, and whether that was to the old one.
     pub(super) upgraded: Vec<NodeId>,
     pub(super) rolls_back: bool,
+    /// The first node of each pair changes its version before the second.
+    pub(super) upgrade_order: Vec<(NodeId, NodeId)>,
     /// In this round of a rolling restart.
     pub(super) restarted: Vec<NodeId>,
     /// By their faults.
@@ -36,6 +39,13 @@ struct ActiveCommand {
 }
 
 impl Done {
+    pub fn new(server: Option<&ServerPlan>) -> Done {
+        Done {
+            upgrade_order: server.map(ServerPlan::upgrade_order).unwrap_or_default(),
+            ..Done::default()
+        }
+    }
+
     /// Keeps nodes down. Returns those that still run, perhaps in their grace period.
     pub(super) fn kill(&mut self, nodes: &[NodeId], fault: usize) -> Vec<NodeId> {
         let up = hold(&mut self.killers, nodes, fault);

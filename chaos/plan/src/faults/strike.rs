@@ -290,7 +290,13 @@ impl Strike<'_> {
 
     /// Changes the version of the next node, unless one is down. Returns it.
     pub(super) fn upgrade(&mut self, stop: Option<Stop>) -> Vec<NodeId> {
-        let next = self.next_in_turn(|done| &mut done.upgraded);
+        let Done { upgraded, upgrade_order, .. } = &*self.done;
+        let is_left = |node: &NodeId| self.nodes.contains(node) && !upgraded.contains(node);
+        let mut eligible = self.nodes.to_vec();
+        eligible.retain(|node| {
+            !upgrade_order.iter().any(|(earlier, later)| later == node && is_left(earlier))
+        });
+        let next = self.next_in_turn(eligible, |done| &mut done.upgraded);
         let stopped = match stop.filter(|_| (self.limits)(Trouble::Terminate).is_none()) {
             Some(stop) => self.terminate(&next, stop),
             None => self.kill(&next),
@@ -304,12 +310,16 @@ impl Strike<'_> {
         if self.nodes.iter().all(|node| self.done.restarted.contains(node)) {
             self.done.restarted.clear();
         }
-        self.next_in_turn(|done| &mut done.restarted)
+        self.next_in_turn(self.nodes.to_vec(), |done| &mut done.restarted)
     }
 
-    fn next_in_turn(&mut self, had_turn: fn(&mut Done) -> &mut Vec<NodeId>) -> Vec<NodeId> {
+    fn next_in_turn(
+        &mut self,
+        eligible: Vec<NodeId>,
+        had_turn: fn(&mut Done) -> &mut Vec<NodeId>,
+    ) -> Vec<NodeId> {
         let is_whole = !self.nodes.iter().any(|node| held(&self.done.killers, *node));
-        let (mut left, had_turn) = (self.nodes.to_vec(), had_turn(self.done));
+        let (mut left, had_turn) = (eligible, had_turn(self.done));
         left.retain(|node| is_whole && !had_turn.contains(node));
         let next = NodeSpec::One.choose(&left, None, &mut self.rng);
         had_turn.extend(&next);

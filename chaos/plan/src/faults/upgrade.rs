@@ -2,7 +2,8 @@
 //!
 //! It **may** kill the node, or shut it down as [`terminate`](super::terminate) does. With `rollback` it **may** return the
 //! nodes to their old version, one after the other, and upgrade them again. It **never** begins while another node is
-//! down, or changes its direction before all nodes have the same version.
+//! down, changes its direction before all nodes have the same version, or replaces a Compose service before those that it
+//! depends on.
 
 use super::source::{Draw, Keys, Reader, keys};
 use super::strike::{Strike, Struck};

@@ -13,7 +13,7 @@ use serde::de::{Deserializer, MapAccess, Visitor};
 use serde::ser::Serializer;
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::iter::repeat_n;
 use std::net::Ipv4Addr;
@@ -149,6 +149,9 @@ pub struct ComposePlan {
     /// A further file, which the fault `upgrade` applies to one container after the other.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub upgrade: Option<String>,
+    /// Pairs of services that the fault replaces. The second depends on the first, and so follows it.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub upgrade_order: BTreeSet<(String, String)>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub profiles: Vec<String>,
     /// The services that are left out.
@@ -386,6 +389,23 @@ impl ServerPlan {
     /// The new version of a node: a command, an image, a directory or a Compose file.
     pub fn upgrade_of(&self, node: NodeId) -> Option<&str> {
         self.role_of(node).map_or(&self.upgrade, |role| &role.upgrade).as_deref()
+    }
+
+    /// The pairs of nodes in [`ComposePlan::upgrade_order`].
+    pub fn upgrade_order(&self) -> Vec<(NodeId, NodeId)> {
+        let nodes = |name: &str| {
+            let all = (1..=self.nodes().unwrap_or(0)).map(NodeId);
+            Vec::from_iter(
+                all.filter(|node| self.role_of(*node).is_some_and(|role| role.name == name)),
+            )
+        };
+        let mut pairs = Vec::new();
+        for (earlier, later) in self.compose.iter().flat_map(|compose| &compose.upgrade_order) {
+            for earlier in nodes(earlier) {
+                pairs.extend(nodes(later).into_iter().map(|later| (earlier, later)));
+            }
+        }
+        pairs
     }
 
     /// Whether a fault of this name may strike a node.

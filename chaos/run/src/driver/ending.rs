@@ -12,6 +12,9 @@ use std::collections::VecDeque;
 /// The time between two samples of a stage that holds, but has not held for long enough.
 const STEADY_POLL: Nanos = Nanos::from_millis(100);
 
+/// How long a healthy cluster is watched for a worker's reconnect. A missing one is only a warning.
+const RECONNECT: Nanos = Nanos::from_secs(15);
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Task {
     /// Kill the test commands that still run.
@@ -54,6 +57,8 @@ pub(super) struct Ending {
     attempts: u32,
     /// Since when nothing has been pending.
     holds_since: Option<Nanos>,
+    /// The time of the sample after the last one in which a worker lacked a connection.
+    reconnected: Nanos,
     /// When the faults of the drill ended, or else all others.
     disturbed: Nanos,
 }
@@ -95,6 +100,7 @@ impl Driver<'_> {
 
     fn begin_task(&mut self) {
         (self.ending.began, self.ending.attempts, self.ending.holds_since) = (self.now, 0, None);
+        self.ending.reconnected = Nanos::ZERO;
         let since = match self.task() {
             // A drill may have killed the leader.
             Some(Task::Sample(Stage::Election)) => self.ending.disturbed,
@@ -130,10 +136,17 @@ impl Driver<'_> {
         let Ending { began, attempted, attempts, .. } = self.ending;
         (samples.began, samples.settled) = (began, self.now);
         if samples.lost().is_empty() {
-            samples.settled = *self.ending.holds_since.get_or_insert(attempted);
-            if self.now < samples.settled + steady && outlook != Outlook::Hopeless {
-                return Some(self.now + STEADY_POLL);
+            let since = *self.ending.holds_since.get_or_insert(attempted);
+            let (mut end, mut next) = (since + steady, self.now + STEADY_POLL);
+            if samples.disconnected().next().is_some() {
+                end = end.max(since + RECONNECT);
+                next = next.max(self.now + Pace::Poll.pause(self.now - since));
+                self.ending.reconnected = next;
             }
+            if self.now < end && outlook != Outlook::Hopeless {
+                return Some(next);
+            }
+            samples.settled = since.max(self.ending.reconnected.min(self.now));
             self.pass_stage();
             self.record_samples(samples);
             return None;

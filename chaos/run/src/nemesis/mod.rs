@@ -145,7 +145,7 @@ impl Nemesis {
             is_cancelled: false,
             quiet_until: Nanos::ZERO,
             records: BTreeMap::new(),
-            done: Done::default(),
+            done: Done::new(target.server.as_ref()),
             drill: Drill::none(),
         }
     }

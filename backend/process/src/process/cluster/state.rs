@@ -52,7 +52,10 @@ impl Cluster {
     /// No node runs yet.
     pub(super) fn new(site: Site, launcher: Arc<dyn Launcher>) -> Cluster {
         let context = Context::new(site, launcher);
-        let nodes = Nodes::new(&context);
+        let mut nodes = Nodes::new(&context);
+        for id in context.site.spec.node_ids() {
+            Services::define(&context, &mut nodes, id);
+        }
         Cluster {
             services: Services::new(&nodes),
             commands: Commands::default(),
@@ -265,7 +268,12 @@ impl Cluster {
                 out_of_memory.record(context, &mut nodes[id]);
             }
         }
-        Ok(())
+        self.continue_upgrade()
+    }
+
+    fn continue_upgrade(&mut self) -> Result<(), String> {
+        let due = self.services.continue_upgrade(&self.context, &mut self.nodes);
+        due.into_iter().try_for_each(|id| self.start(id).map(drop))
     }
 
     fn handle(&mut self, event: Event) -> Result<(), String> {
@@ -372,8 +380,17 @@ impl Cluster {
     ) -> Result<(), String> {
         log::trace!("seed {} at {decided}: {order:?}", self.context.site.spec.seed);
         self.end_backoff();
-        match self.faults.inject(&mut self.context, &mut self.nodes, planned, order, decided)? {
+        let restart =
+            self.faults.inject(&mut self.context, &mut self.nodes, planned, order, decided)?;
+        if let Order::Upgrade(id) = order {
+            self.services.version_changed(&mut self.nodes[id]);
+        }
+        match restart {
             Restart::Nobody => Ok(()),
+            Restart::Node(id) if Services::define(&self.context, &mut self.nodes, id) => {
+                self.nodes[id].await_dependencies();
+                self.continue_upgrade()
+            }
             Restart::Node(id) => self.start(id).map(drop),
             Restart::Repaired => self.start_repaired(),
         }

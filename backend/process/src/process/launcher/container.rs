@@ -50,6 +50,35 @@ impl Containers {
         self.manifest.containers.get(self.role(node))
     }
 
+    /// The old or the new container of a node.
+    fn version(&self, node: NodeId, upgraded: bool) -> Option<&Container> {
+        let new = self.manifest.upgrades.get(self.role(node)).filter(|_| upgraded);
+        new.or(self.container(node))
+    }
+
+    /// The lifecycle of a node's container, with what the workload adds.
+    fn lifecycle_of(&self, node: NodeId, container: Option<&Container>) -> Lifecycle {
+        let server = self.server();
+        let mut lifecycle = container.map(|it| it.lifecycle.clone()).unwrap_or_default();
+        lifecycle.is_sidecar = self.network_owner(node).is_some();
+        lifecycle.announces = server.role_of(node).map_or(&server.ready, |it| &it.ready).is_some();
+        if let Some(port) = server.role_of(node).and_then(|role| role.port) {
+            lifecycle.ports = vec![port];
+        }
+        let serves = node.0 <= server.serving().unwrap_or(u16::MAX) && !server.client.is_none();
+        if serves {
+            // The probe waits for it.
+            lifecycle.ports.extend(server.port);
+        }
+        lifecycle.is_server |= serves || server.compose.is_none();
+        if server.compose.is_none() {
+            // A role needs those after it.
+            let later = server.roles.iter().skip_while(|role| role.name != self.role(node)).skip(1);
+            lifecycle.needs = later.map(|role| (role.name.clone(), Condition::Healthy)).collect();
+        }
+        lifecycle
+    }
+
     /// The node in whose network a sidecar runs.
     fn network_owner(&self, node: NodeId) -> Option<NodeId> {
         let role = self.container(node)?.network.owner.as_ref()?;
@@ -77,18 +106,19 @@ impl Containers {
         self.server().service_name(node).unwrap_or_else(|| node.to_string())
     }
 
-    fn hostname(&self, node: NodeId, layer: u32) -> String {
+    fn hostname(&self, node: NodeId, layer: u32, upgraded: bool) -> String {
         if let Some(owner) = self.network_owner(node) {
-            return self.hostname(owner, 0);
+            return self.hostname(owner, 0, false);
         }
-        let own = self.container(node).and_then(|it| it.network.hostname.clone());
+        let own = self.version(node, upgraded).and_then(|it| it.network.hostname.clone());
         own.or_else(|| self.container_id(node, layer)).unwrap_or_else(|| self.name(node))
     }
 
     /// The `/etc/hosts` of a container. As under Docker it names no other container, unless there is no name server.
     fn hosts(&self, site: &Site, node: NodeId, own: &Container, hostname: &str) -> String {
-        let node = self.network_owner(node).unwrap_or(node);
-        let own = self.container(node).unwrap_or(own);
+        let owner = self.network_owner(node);
+        let (node, own) =
+            (owner.unwrap_or(node), owner.and_then(|owner| self.container(owner)).unwrap_or(own));
         let mut text = "127.0.0.1 localhost\n::1 localhost ip6-localhost ip6-loopback\n".to_owned();
         let mut add = |address: &dyn std::fmt::Display, name: &str| {
             if !name.is_empty() && !name.contains(|c: char| c.is_whitespace() || c == '#') {
@@ -190,34 +220,18 @@ impl Launcher for Containers {
     }
 
     fn lifecycle(&self, node: NodeId) -> Option<Lifecycle> {
-        let (server, container) = (self.server(), self.container(node));
-        let mut lifecycle = container.map(|it| it.lifecycle.clone()).unwrap_or_default();
-        lifecycle.is_sidecar = self.network_owner(node).is_some();
-        lifecycle.announces = server.role_of(node).map_or(&server.ready, |it| &it.ready).is_some();
-        if let Some(port) = server.role_of(node).and_then(|role| role.port) {
-            lifecycle.ports = vec![port];
-        }
-        let serves = node.0 <= server.serving().unwrap_or(u16::MAX) && !server.client.is_none();
-        if serves {
-            // The probe waits for it.
-            lifecycle.ports.extend(server.port);
-        }
-        lifecycle.is_server |= serves || server.compose.is_none();
-        if server.compose.is_none() {
-            // A role needs those after it.
-            let later = server.roles.iter().skip_while(|role| role.name != self.role(node)).skip(1);
-            lifecycle.needs = later.map(|role| (role.name.clone(), Condition::Healthy)).collect();
-        }
-        Some(lifecycle)
+        let new = self.manifest.upgrades.get(self.role(node));
+        let upgraded = new.map(|new| Box::new(self.lifecycle_of(node, Some(new))));
+        Some(Lifecycle { upgraded, ..self.lifecycle_of(node, self.container(node)) })
     }
 
     fn launch(&self, site: &Site, start: Start) -> io::Result<(Vec<NodeCommand>, Nanos)> {
         let node = start.node;
-        let upgraded = self.manifest.upgrades.get(self.role(node)).filter(|_| start.is_upgraded());
-        let Some(mut container) = upgraded.or(self.container(node)).cloned() else {
+        let Some(mut container) = self.version(node, start.is_upgraded()).cloned() else {
             return self.commands.launch(site, start);
         };
-        let (place, hostname) = (site.place(node), self.hostname(node, start.layer));
+        let (place, hostname) =
+            (site.place(node), self.hostname(node, start.layer, start.is_upgraded()));
         site.arena.set_mac(node, mac_address(&container, start))?;
         container.env.entry("HOSTNAME".to_owned()).or_insert_with(|| hostname.clone());
         if self.server().compose.is_none() {
@@ -266,15 +280,21 @@ impl Launcher for Containers {
             Source::Volume { is_shared, .. } | Source::Files { is_shared, .. } => is_shared,
             Source::Text { .. } | Source::Tmpfs { .. } | Source::Device(_) | Source::Drive => true,
         };
-        let targets = container.mounts.iter().filter(is_elsewhere).map(|mount| &*mount.target);
+        let versions = [container].into_iter().chain(self.manifest.upgrades.get(self.role(node)));
+        let mounts = versions.flat_map(|version| &version.mounts);
+        let targets = mounts.filter(is_elsewhere).map(|mount| &*mount.target);
         targets.chain([SHARED, "/dev"]).map(PathBuf::from).collect()
     }
 
     fn names(&self, spec: &ClusterSpec, node: NodeId) -> Vec<(String, NodeId)> {
-        let Some(own) = self.container(node) else { return self.commands.names(spec, node) };
+        let upgraded = spec.starts_upgraded;
+        let Some(own) = self.version(node, upgraded) else {
+            return self.commands.names(spec, node);
+        };
         let mut all = Vec::new();
         for other in spec.node_ids().filter(|other| self.network_owner(*other).is_none()) {
-            let theirs = self.container(other).map(|it| it.network.clone()).unwrap_or_default();
+            let theirs =
+                self.version(other, upgraded).map(|it| it.network.clone()).unwrap_or_default();
             let is_near = |network| own.network.networks.contains(network);
             if !theirs.networks.is_empty() && !theirs.networks.iter().any(is_near) {
                 continue;
@@ -285,7 +305,7 @@ impl Launcher for Containers {
             let mut names = if theirs.is_ephemeral {
                 Vec::from_iter(theirs.container_name.or(numbered.clone()))
             } else {
-                vec![self.hostname(other, 0)]
+                vec![self.hostname(other, 0, upgraded)]
             };
             names.extend([self.name(other), self.role(other).to_owned()]);
             names.extend(theirs.aliases.iter().chain(links.map(|(alias, _)| alias)).cloned());
@@ -329,7 +349,7 @@ impl Launcher for Containers {
     }
 
     fn has_run_hooks(&self, site: &Site, node: NodeId) -> bool {
-        self.container(node).is_none_or(|it| it.post_start.is_empty())
+        self.version(node, site.spec.starts_upgraded).is_none_or(|it| it.post_start.is_empty())
             || state(site, node).join(runtime::HOOKS_RAN).exists()
     }
 

@@ -45,6 +45,8 @@ pub fn lost<'a>(before: &[Sample], after: &'a [Sample]) -> Vec<&'a Sample> {
             | Probe::Traffic => in_cluster,
             // A script may have gone on to its next program.
             Probe::Process(_) => in_cluster && now.processes.get(node) < then.processes.get(node),
+            // A pool may reconnect only at its next request.
+            Probe::Connection(_) => false,
             // The boot has required these.
             Probe::Runs | Probe::HealthCheck | Probe::Election => true,
             // Many tests skip themselves if their service does not respond.
@@ -132,6 +134,14 @@ impl Samples {
 
     pub fn lost(&self) -> Vec<&Sample> {
         lost(&self.before, &self.after)
+    }
+
+    /// The workers that have not reconnected, each with the service to which it had a connection.
+    pub fn disconnected(&self) -> impl Iterator<Item = (NodeId, &str)> {
+        self.after.iter().filter_map(|sample| match &sample.probe {
+            Probe::Connection(service) if !sample.works() => Some((sample.node, service.as_str())),
+            _ => None,
+        })
     }
 
     /// For tests: a run whose faults ended at 1 s, and that recorded these samples at 4 s.

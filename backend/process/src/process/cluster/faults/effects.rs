@@ -5,7 +5,7 @@ use crate::process::Arena;
 use crate::process::cluster::context::Context;
 use crate::process::cluster::nodes::{Nodes, describe_power_cut};
 use chaos_node::NodeId;
-use chaos_plan::faults::{Fault, Outage, outage};
+use chaos_plan::faults::{Fault, Outage, outage, upgrade};
 use chaos_plan::plan::Names;
 use chaos_plan::plan::PlannedFault;
 use chaos_property::FaultRecord;
@@ -30,7 +30,12 @@ impl Faults {
         nodes.add_harm(&mut harm);
         for record in &mut records {
             let missed = |at| record.victims.iter().all(|node| self.misses.contains(&(at, *node)));
-            if outage(record).is_some() && record.applied.is_some_and(missed) {
+            // A finished job has no process to kill, and an upgrade runs it all the same.
+            let is_job = |node: &NodeId| {
+                nodes[*node].service.as_ref().is_some_and(|service| service.baseline.is_job)
+            };
+            let runs_job = record.kind == upgrade::KIND.name && record.victims.iter().any(is_job);
+            if outage(record).is_some() && record.applied.is_some_and(missed) && !runs_job {
                 record.applied = None;
             }
             if let Some(reason) =

@@ -117,6 +117,9 @@ pub fn check_exit(
         (None, Exit::Done) if node.service.as_ref().is_some_and(|service| service.is_driver) => {
             context.events.announce(News::Driven);
         }
+        // An upgrade has run a job again.
+        (None, Exit::Done)
+            if node.service.as_ref().is_some_and(|service| service.baseline.is_job) => {}
         (None, Exit::Done) => {
             note_exit(context, id, "exited with 0, and counts as a finished job".to_owned());
         }

@@ -1,11 +1,12 @@
 //! The names and addresses of a cluster's nodes.
 
-use super::Nodes;
 use super::dns::{NameServer, PORT, Zone};
+use super::{Nodes, Service};
 use crate::process::cluster::context::Context;
 use crate::process::sockets::has_udp_port;
 use chaos_node::NodeId;
 use chaos_plan::faults::dns::DnsFailure;
+use chaos_plan::plan::ClusterSpec;
 use std::io;
 use std::path::PathBuf;
 
@@ -81,11 +82,8 @@ impl Nodes {
             .filter_map(|it| it.details()?.node.as_ref());
         // What the user's setup has written stands for a part of the deployment.
         let keeps_layer = steps.any(|name| server.and_then(|it| it.node_named(name)) == Some(id));
-        let old = context.launcher.container_id(id, self[id].layer);
         self[id].layer += u32::from(!keeps_layer);
-        if let Some((old, new)) = old.zip(context.launcher.container_id(id, self[id].layer)) {
-            self.iter().flat_map(|node| &node.name_server).for_each(|it| it.rename(&old, &new));
-        }
+        self.update_names(context);
         let layer = if keeps_layer { "the files of `setup`" } else { "a fresh writable layer" };
         if !context.launcher.may_renumber(id) {
             return Ok(format!("{id} returned with its address and {layer}"));
@@ -93,6 +91,37 @@ impl Nodes {
         let address = context.site.arena.renumber(id)?;
         self.iter().flat_map(|node| &node.name_server).for_each(|it| it.renumber(id, address));
         Ok(format!("{id} returned with another address and {layer}"))
+    }
+
+    /// Informs all name servers of a new container.
+    pub fn update_names(&self, context: &Context) {
+        for node in self.iter() {
+            if let Some(server) = &node.name_server {
+                server.set_names(self.names(context, node.id));
+            }
+        }
+    }
+
+    /// The names that a node resolves, with the present version and id of each container.
+    fn names(&self, context: &Context, id: NodeId) -> Vec<(String, NodeId)> {
+        let is_upgraded = |node| self[node].service.as_ref().is_some_and(Service::is_upgraded);
+        let mut names = Vec::new();
+        // The new file decides what two containers know of each other once either of them is replaced.
+        for starts_upgraded in [false, true] {
+            let spec = ClusterSpec { starts_upgraded, ..context.site.spec.clone() };
+            let applies = |other| (is_upgraded(id) || is_upgraded(other)) == starts_upgraded;
+            let all = context.launcher.names(&spec, id).into_iter();
+            names.extend(all.filter(|(_, other)| applies(*other)));
+        }
+        for node in self.iter().filter(|node| node.layer > 0) {
+            let ids = [0, node.layer].map(|layer| context.launcher.container_id(node.id, layer));
+            if let [Some(first), Some(present)] = ids {
+                for (name, _) in &mut names {
+                    *name = name.replace(&first, &present);
+                }
+            }
+        }
+        names
     }
 
     fn start_name_server(
@@ -104,7 +133,7 @@ impl Nodes {
         let (spec, arena) = (&context.site.spec, &context.site.arena);
         let addresses = spec.node_ids().map(|node| arena.present_address(node)).collect();
         let ttl = if hosts.is_some() { 0 } else { DOCKER_TTL };
-        let mut zone = Zone::new(id, context.launcher.names(spec, id), addresses, ttl);
+        let mut zone = Zone::new(id, self.names(context, id), addresses, ttl);
         let ephemeral =
             self.iter().filter(|it| context.launcher.container_id(it.id, it.layer).is_some());
         zone.ephemeral = ephemeral.map(|it| (it.id, it.stopped.clone())).collect();

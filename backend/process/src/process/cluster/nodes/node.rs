@@ -53,6 +53,8 @@ pub(super) enum Phase {
     AwaitsRepair,
     /// It has exited, and its restart policy starts it again.
     AwaitsRestart,
+    /// An upgrade has replaced it, and starts it when its `depends_on` holds.
+    AwaitsDependencies,
 }
 
 /// A node and its processes. It has crashed if any of them ended by itself.
@@ -197,6 +199,19 @@ impl Node {
     /// Its next start runs its other version.
     pub fn change_version(&mut self) {
         self.version_changes += 1;
+    }
+
+    /// Whether its next start runs the new version.
+    pub fn is_upgraded(&self) -> bool {
+        self.version_changes % 2 == 1
+    }
+
+    pub fn await_dependencies(&mut self) {
+        self.phase = Phase::AwaitsDependencies;
+    }
+
+    pub fn awaits_dependencies(&self) -> bool {
+        matches!(self.phase, Phase::AwaitsDependencies)
     }
 
     /// Its next start ends a fault, and does not wait for its dependencies.

@@ -44,6 +44,11 @@ pub(super) enum Exit {
 #[derive(Debug, Default)]
 pub struct Service {
     pub lifecycle: Lifecycle,
+    /// That of the version which it does not have at present, if it has two.
+    other: Option<Lifecycle>,
+    is_upgraded: bool,
+    /// Whether it has not started since its version changed.
+    pub is_replaced: bool,
     /// The times of its first and its last start.
     pub first_started: Nanos,
     pub started: Nanos,
@@ -68,15 +73,62 @@ pub struct Service {
 }
 
 impl Service {
-    pub(super) fn new(lifecycle: Lifecycle) -> Service {
-        Service { lifecycle, ..Service::default() }
+    pub(super) fn new(mut lifecycle: Lifecycle) -> Service {
+        Service {
+            other: lifecycle.upgraded.take().map(|new| *new),
+            lifecycle,
+            ..Service::default()
+        }
     }
 
     pub(super) fn start(&mut self, is_first: bool, now: Nanos) {
-        (self.started, self.changed) = (now, now);
+        (self.started, self.changed, self.is_replaced) = (now, now, false);
         if is_first {
             self.first_started = now;
         }
+    }
+
+    pub fn is_upgraded(&self) -> bool {
+        self.is_upgraded
+    }
+
+    pub fn has_two_versions(&self) -> bool {
+        self.other.is_some()
+    }
+
+    /// Takes the definition of its other version.
+    pub fn change_version(&mut self) {
+        let Some(other) = &mut self.other else { return };
+        std::mem::swap(&mut self.lifecycle, other);
+        self.is_upgraded ^= true;
+        self.is_replaced = true;
+        self.lifecycle.is_job |= self.baseline.is_job;
+        if self.is_driver {
+            self.begin_driving();
+        }
+    }
+
+    /// Lets a job that finished during the boot run again.
+    pub fn repeat_job(&mut self) {
+        self.is_done &= !self.baseline.is_job;
+    }
+
+    /// The part of the baseline that must hold after the faults. A new version may have other processes and
+    /// connections. It may also drop a port from its definition, or listen on a port that only it declares instead of
+    /// an unpublished one.
+    pub fn required(&self, open_ports: impl FnOnce() -> BTreeSet<u16>) -> ServiceState {
+        let (true, Some(old), new) = (self.is_upgraded, &self.other, &self.lifecycle) else {
+            return self.baseline.clone();
+        };
+        let is_added = |port: &u16| new.ports.contains(port) && !old.ports.contains(port);
+        let has_moved = open_ports().iter().any(is_added);
+        let mut ports = self.baseline.ports.clone();
+        ports.retain(|port| {
+            let is_dropped = old.ports.contains(port)
+                && new.ports.iter().all(|kept| kept != port && !is_added(kept));
+            new.published.contains(port) || !(has_moved || is_dropped)
+        });
+        ServiceState { ports, polls: self.baseline.polls, ..ServiceState::default() }
     }
 
     /// It listens on these ports during the boot.
@@ -108,9 +160,9 @@ impl Service {
 
     /// Whether an exit may come from a dependency that is not up yet.
     pub(super) fn is_starting(&self, now: Nanos) -> bool {
-        let is_early =
-            self.is_revived && !self.lifecycle.needs.is_empty() && now < self.started + STABLE;
-        !self.has_booted || is_early
+        // An operator repeats `docker compose up` if a fault has interrupted a job.
+        let is_early = self.baseline.is_job || (self.is_revived && now < self.started + STABLE);
+        !self.has_booted || (is_early && !self.lifecycle.needs.is_empty())
     }
 
     pub(super) fn classify(&self, status: ExitStatus, now: Nanos) -> Exit {
@@ -190,6 +242,30 @@ mod tests {
         web.lifecycle.needs = vec![("db".to_owned(), Condition::Started)];
         assert_eq!(web.classify(failure, Nanos::ZERO), Exit::Restart);
         assert_eq!(web.classify(failure, Nanos::from_secs(10)), Exit::Crash);
+    }
+
+    #[test]
+    fn a_new_version_keeps_its_ports_unless_its_definition_moves_them() {
+        let declaring = |ports: &[u16], published: &[u16]| Lifecycle {
+            ports: ports.into(),
+            published: published.into(),
+            ..Lifecycle::default()
+        };
+        for (new, open, required) in [
+            (declaring(&[80], &[]), 81, &[80][..]),
+            (declaring(&[80, 81], &[]), 82, &[80]),
+            (declaring(&[80, 81], &[]), 81, &[]),
+            (declaring(&[80, 81], &[80]), 81, &[80]),
+            (declaring(&[], &[]), 82, &[]),
+        ] {
+            let mut web =
+                Service::new(Lifecycle { upgraded: Some(Box::new(new)), ..declaring(&[80], &[]) });
+            web.baseline.ports.insert(80);
+            web.change_version();
+            assert_eq!(Vec::from_iter(web.required(|| [open].into()).ports), required);
+            web.change_version();
+            assert_eq!(web.required(|| [open].into()), web.baseline);
+        }
     }
 
     #[test]

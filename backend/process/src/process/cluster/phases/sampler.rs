@@ -3,7 +3,7 @@
 use super::{suite, template};
 use crate::process::cluster::commands::Finished;
 use crate::process::cluster::nodes::{self, Service};
-use crate::process::cluster::services::inspect::service;
+use crate::process::cluster::services::inspect::{self, service};
 use crate::process::cluster::state::Cluster;
 use chaos_check::check::{HEALTHY, UNHEALTHY};
 use chaos_node::{Nanos, NodeId, Observation};
@@ -82,8 +82,13 @@ impl Sampler {
         cluster.services.sample_activity(&cluster.nodes, is_first, now);
         *steady = nodes::STEADY;
         for node in cluster.nodes.iter() {
-            samples.before.extend(service(node).baseline.samples(node.id));
-            samples.after.extend(cluster.services.samples(node, now));
+            let required = service(node).required(|| inspect::ports(node));
+            let mut peers = BTreeSet::new();
+            if !required.peers.is_empty() {
+                peers = inspect::names(inspect::peers(&cluster.context, &cluster.nodes, node));
+            }
+            samples.before.extend(required.samples(node.id));
+            samples.after.extend(cluster.services.samples(node, &required, peers, now));
             if cluster.has_crashed() && node.crashed().is_none() {
                 samples.unfinished.insert(node.id);
             }

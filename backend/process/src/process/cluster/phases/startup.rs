@@ -4,7 +4,7 @@ use super::{boot_faults, slow_start};
 use crate::container::{Check, Condition};
 use crate::process::cluster::nodes::{Node, STEADY};
 use crate::process::cluster::services::inspect::{
-    self, Health, POLL, Processes, closed, exit, service,
+    self, Health, POLL, Peers, Processes, closed, exit, service,
 };
 use crate::process::cluster::state::Cluster;
 use chaos_node::{Nanos, NodeId};
@@ -36,17 +36,18 @@ pub(super) async fn settle(cluster: &mut Cluster) -> Result<(), String> {
     cluster.until(sleep(cluster.context.site.spec.observe.into()), Cluster::has_crashed).await?;
     // A port that comes and goes must not delay the run for ever.
     let deadline = cluster.now() + cluster.context.launcher.software().habits().boot_timeout;
-    // Since when all are healthy, and their processes then.
-    let mut healthy: Option<(Nanos, Vec<Processes>)> = None;
+    // Since when all are healthy, and what they had then.
+    let mut healthy: Option<(Nanos, Vec<Resources>)> = None;
     loop {
         let (is_up, now) = (start_more(cluster)?, cluster.now());
         let changed = cluster.nodes.iter().map(|node| service(node).changed).max();
         healthy = healthy.filter(|(since, _)| is_up && (changed <= Some(*since) || now > deadline));
         cluster.services.sample_activity(&cluster.nodes, healthy.is_none(), cluster.now());
-        if let Some((_, processes)) = healthy.take_if(|(since, _)| now >= *since + STEADY) {
-            return record_baseline(cluster, &processes);
+        if let Some((_, earlier)) = healthy.take_if(|(since, _)| now >= *since + STEADY) {
+            return record_baseline(cluster, &earlier);
         } else if is_up && healthy.is_none() {
-            healthy = Some((now, cluster.nodes.iter().map(inspect::processes).collect()));
+            let resources = cluster.nodes.iter().map(|node| Resources::of(cluster, node));
+            healthy = Some((now, resources.collect()));
         }
         cluster.until(sleep(POLL.into()), |_| false).await?;
     }
@@ -185,12 +186,27 @@ fn may_start(cluster: &Cluster, id: NodeId, health: &[Health]) -> bool {
     node.starts() == 0 && service(node).lifecycle.needs.iter().all(is_met)
 }
 
-/// Only processes that have run since the cluster became healthy count.
-fn record_baseline(cluster: &mut Cluster, earlier: &[Processes]) -> Result<(), String> {
+/// What a node has at one moment.
+struct Resources {
+    processes: Processes,
+    peers: Peers,
+}
+
+impl Resources {
+    fn of(cluster: &Cluster, node: &Node) -> Resources {
+        let peers = inspect::peers(&cluster.context, &cluster.nodes, node);
+        Resources { processes: inspect::processes(node), peers }
+    }
+}
+
+/// Only processes and connections that have lasted since the cluster became healthy count.
+fn record_baseline(cluster: &mut Cluster, earlier: &[Resources]) -> Result<(), String> {
     cluster.services.booted();
     for (id, earlier) in cluster.context.site.spec.node_ids().zip(earlier) {
+        let present = Resources::of(cluster, &cluster.nodes[id]);
         let node = &mut cluster.nodes[id];
-        let state = cluster.services.state(node, earlier & &inspect::processes(node));
+        let mut state = cluster.services.state(node, &earlier.processes & &present.processes);
+        state.peers = inspect::names(&earlier.peers & &present.peers);
         node.service.iter_mut().for_each(|service| service.booted(state.clone()));
         cluster.record(id, Note::Service(state));
     }

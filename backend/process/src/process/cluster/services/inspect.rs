@@ -1,8 +1,9 @@
 //! What a service shows at this moment: its ports and processes, and why it is down.
 
-use crate::process::cluster::nodes::{Node, Service};
+use crate::process::cluster::context::Context;
+use crate::process::cluster::nodes::{Node, Nodes, Service};
 use crate::process::family::family;
-use crate::process::sockets::{listeners, own_listeners};
+use crate::process::sockets::{Connection, connections, listeners, own_listeners};
 use crate::process::stat::program;
 use chaos_node::Nanos;
 use std::collections::BTreeSet;
@@ -26,6 +27,9 @@ pub fn service(node: &Node) -> &Service {
 /// Why a node does not run, or not for long.
 pub fn exit(node: &Node) -> String {
     match (node.crashed(), &service(node).last_exit) {
+        (None, _) if node.awaits_dependencies() => {
+            "its new container still waits for its `depends_on`".to_owned()
+        }
         (Some(crash), _) => format!(
             "it exited ({}): {}",
             crash.status,
@@ -68,4 +72,32 @@ pub fn ports(node: &Node) -> BTreeSet<u16> {
 pub fn processes(node: &Node) -> Processes {
     let below = node.leaders().into_iter().flat_map(|leader| family(leader).into_iter().skip(1));
     below.filter_map(|pid| Some((pid, program(pid).filter(|name| name != "sleep")?))).collect()
+}
+
+/// Connections, each with the name of the service at its other end.
+pub type Peers = BTreeSet<(String, Connection)>;
+
+/// The connections of a worker to servers. A server that has lost its power or timed out has forgotten its end.
+pub fn peers(context: &Context, nodes: &Nodes, worker: &Node) -> Peers {
+    let of = |node: &Node| node.leaders().first().copied().map(connections).unwrap_or_default();
+    // The kernel lists the sockets of a whole network namespace.
+    let has_network = |node: &Node| !service(node).lifecycle.is_sidecar;
+    let is_server = |node: &Node| !service(node).baseline.ports.is_empty();
+    let mut peers = Peers::new();
+    if is_server(worker) || !has_network(worker) {
+        return peers;
+    }
+    let (own, target) = (of(worker), context.site.spec.target.server.as_ref());
+    for server in
+        nodes.iter().filter(|node| !own.is_empty() && is_server(node) && has_network(node))
+    {
+        let Some(role) = target.and_then(|target| target.role_of(server.id)) else { continue };
+        let shared = of(server).into_iter().filter(|theirs| own.contains(&theirs.reversed()));
+        peers.extend(shared.map(|connection| (role.name.clone(), connection)));
+    }
+    peers
+}
+
+pub fn names(peers: Peers) -> BTreeSet<String> {
+    peers.into_iter().map(|(name, _)| name).collect()
 }

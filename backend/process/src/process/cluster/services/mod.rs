@@ -4,6 +4,7 @@ mod activity;
 mod healthcheck;
 pub(super) mod inspect;
 mod limits;
+mod upgrade;
 
 use super::context::Context;
 use super::nodes::{Node, Nodes};
@@ -15,12 +16,14 @@ use chaos_plan::facts::probe::{Probe, Sample};
 use healthcheck::HealthCheck;
 use inspect::{Health, Processes, closed, exit, ports, processes, service};
 use limits::{OutOfMemory, Usage};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) struct Services {
     monitors: BTreeMap<NodeId, Monitor>,
     /// Whether chaos waits for health checks to pass, and so runs them more often.
     awaits_health: bool,
+    /// Whether the last change of a version was an upgrade, and not a rollback.
+    is_upgrading: Option<bool>,
 }
 
 #[derive(Default)]
@@ -33,7 +36,7 @@ struct Monitor {
 impl Services {
     pub(super) fn new(nodes: &Nodes) -> Services {
         let monitors = nodes.iter().map(|node| (node.id, Monitor::default())).collect();
-        Services { monitors, awaits_health: true }
+        Services { monitors, awaits_health: true, is_upgrading: None }
     }
 
     fn monitor(&mut self, id: NodeId) -> &mut Monitor {
@@ -60,7 +63,7 @@ impl Services {
     }
 
     pub(super) fn check_health(&mut self, context: &mut Context, nodes: &mut Nodes) {
-        let is_awaited = self.awaits_health;
+        let is_awaited = self.awaits_health || nodes.iter().any(Node::awaits_dependencies);
         for node in nodes.iter_mut() {
             self.monitor(node.id).health.tick(context, node, is_awaited);
         }
@@ -88,17 +91,31 @@ impl Services {
         service.lifecycle.check.as_ref().map_or(Ok(()), |_| self.monitors[&node.id].health.status())
     }
 
-    /// What works at a node now, and why the rest of its baseline does not.
-    pub(super) fn samples(&self, node: &Node, now: Nanos) -> Vec<Sample> {
+    /// What works at a node with these peers now, and why the rest of what is `required` does not.
+    pub(super) fn samples(
+        &self,
+        node: &Node,
+        required: &ServiceState,
+        peers: BTreeSet<String>,
+        now: Nanos,
+    ) -> Vec<Sample> {
         let service = service(node);
-        let runs = service.is_done || (node.has_processes() && !service.may_be_looping(now));
-        let mut all =
-            vec![Sample::new(Probe::Runs, node.id, if runs { Ok(()) } else { Err(exit(node)) })];
+        let runs = if service.is_done {
+            Ok(())
+        } else if !node.has_processes() || service.may_be_looping(now) {
+            Err(exit(node))
+        } else if service.baseline.is_job {
+            Err(format!("it is a job, but did not exit{}", node.log_end()))
+        } else {
+            Ok(())
+        };
+        let mut all = vec![Sample::new(Probe::Runs, node.id, runs)];
         if service.is_done {
             return all;
         }
-        let mut present = self.state(node, processes(node)).samples(node.id);
-        for earlier in service.baseline.samples(node.id) {
+        let mut present =
+            ServiceState { peers, ..self.state(node, processes(node)) }.samples(node.id);
+        for earlier in required.samples(node.id) {
             if let Some(index) = present.iter().position(|sample| *sample == earlier) {
                 all.push(present.swap_remove(index));
                 continue;
@@ -109,6 +126,7 @@ impl Services {
                     "a process `{name}` that ran before the faults is gone{}",
                     node.log_end()
                 ),
+                Probe::Connection(peer) => format!("it has no connection to {peer}"),
                 _ => format!(
                     "it kept sending before the faults, and is silent now{}",
                     node.log_end()

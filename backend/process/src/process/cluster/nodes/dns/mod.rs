@@ -149,8 +149,8 @@ impl NameServer {
         (state.has_failed, state.missed) = (false, None);
     }
 
-    pub(super) fn rename(&self, old: &str, new: &str) {
-        lock(&self.state).zone.rename(old, new);
+    pub(super) fn set_names(&self, names: Vec<(String, NodeId)>) {
+        lock(&self.state).zone.names = names;
     }
 
     pub(super) fn renumber(&self, node: NodeId, address: Ipv4Addr) {

@@ -21,7 +21,7 @@ impl Stopped {
 pub(in crate::process::cluster) struct Zone {
     own: NodeId,
     /// The first name of a node is the one for reverse lookups.
-    names: Vec<(String, NodeId)>,
+    pub(super) names: Vec<(String, NodeId)>,
     /// Those of n1, n2 and so on.
     addresses: Vec<Ipv4Addr>,
     /// In seconds.
@@ -47,13 +47,6 @@ impl Zone {
 
     pub(super) fn renumber(&mut self, node: NodeId, address: Ipv4Addr) {
         self.addresses[usize::from(node.0) - 1] = address;
-    }
-
-    /// Replaces a container's id in all names.
-    pub(super) fn rename(&mut self, old: &str, new: &str) {
-        for (name, _) in &mut self.names {
-            *name = name.replace(old, new);
-        }
     }
 
     pub(super) fn is_stopped(&self, node: NodeId) -> bool {
