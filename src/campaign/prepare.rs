@@ -130,6 +130,7 @@ impl Campaign {
             // The journals of the shards have all runs.
             return Ok(Campaign::of(saved.options, source, files, start, BTreeSet::new()));
         }
+        journal.require_violations().usage()?;
         let done = journal.runs().unavailable()?;
         let done = done.map(|run| journal.start.turn(&run.workload, run.seed)).collect();
         let campaign = Campaign::of(saved.options, source, files, start, done);
@@ -217,6 +218,7 @@ impl Campaign {
             if earlier.ended {
                 return Err(anyhow!("{}: this verification has ended: leave out --resume to verify your present code", folder.display())).usage();
             }
+            earlier.require_violations().usage()?;
             done.extend(
                 earlier
                     .runs()

@@ -111,7 +111,6 @@ fn one(path: &Path, options: &Options) -> Result<ExitCode, Failure> {
     let start = Instant::now();
     let answers = if options.is_default
         && let Some(folder) = saved_run::folder(path)
-        && let Some(plan) = plan(folder)?
     {
         if options.drawing.is_some() {
             let place = folder.display();
@@ -120,7 +119,7 @@ fn one(path: &Path, options: &Options) -> Result<ExitCode, Failure> {
             ))
             .usage();
         }
-        saved_run::check(path, folder, &plan, options, start)?
+        saved_run::check(path, folder, options, start)?
     } else {
         let plan = plan(path)?;
         let parts = match options.promises[..] {

@@ -34,6 +34,22 @@ pub enum FolderError {
     Elsewhere { path: PathBuf, chaos: String },
     #[error("{}: this campaign is still running", .path.display())]
     Running { path: PathBuf },
+    #[error(
+        "{}: has only {found} of the campaign's {stated} {noun}{}. Restore the file, or run a new campaign",
+        .path.display(),
+        .line.map(|line| format!(", and line {line} is damaged")).unwrap_or_default()
+    )]
+    RunsLost { path: PathBuf, line: Option<usize>, found: u64, stated: u64, noun: &'static str },
+}
+
+impl FolderError {
+    /// The file that an I/O error names.
+    pub(crate) fn file_of(error: &io::Error) -> Option<&Path> {
+        match error.get_ref()?.downcast_ref()? {
+            FolderError::Io { path, .. } => Some(path),
+            _ => None,
+        }
+    }
 }
 
 /// Keeps the kind, such as that of a full disk.
@@ -62,6 +78,11 @@ pub(super) fn known_version(path: &Path, found: u32, known: u32) -> Result<(), F
 /// Opens a regular file of at most `most` bytes for reading.
 pub(super) fn open(path: &Path, most: u64) -> io::Result<Take<File>> {
     Ok(regular(path, OpenOptions::new().read(true), most)?.take(most))
+}
+
+/// Opens a journal for reading only.
+pub(super) fn read_journal(path: &Path) -> io::Result<File> {
+    regular(path, OpenOptions::new().read(true), u64::MAX)
 }
 
 /// Opens a journal for reading and writing.

@@ -2,14 +2,16 @@
 //!
 //! A line is written at once, after the run's folder, so a killed tester leaves at most one incomplete
 //! line. `--resume` repeats runs without a complete line. Lines are not synced one by one: a power cut
-//! may lose the last seconds.
+//! may lose the last seconds. `campaign.json` counts the runs, so a journal that has lost some is recognized.
 
 use super::file::{self, FolderError, MOST_JSON, json, known_version, read_json, refused};
 use crate::record::{
     CampaignEnd, CampaignEvent, CampaignStart, Cause, Control, Remark, RunRecord, ShrunkRun, Sink,
     Tally,
 };
+use chaos::check::Status;
 use chaos::experiment::verification::Verification;
+use chaos::world::WorldKind;
 use chaos_node::Nanos;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -23,10 +25,14 @@ use std::time::Duration;
 /// The version of both files.
 const CAMPAIGN_VERSION: u32 = 1;
 
+const JOURNAL: &str = "runs.jsonl";
+
 /// Writes each run as soon as it has ended.
 #[derive(Debug, Default)]
 pub struct RunsFile {
     runs: Option<File>,
+    /// For errors.
+    path: PathBuf,
     /// Whether the last line may be incomplete.
     torn: bool,
 }
@@ -38,13 +44,14 @@ impl RunsFile {
 
     /// Continues a journal.
     pub fn behind(journal: File) -> RunsFile {
-        RunsFile { runs: Some(journal), torn: false }
+        RunsFile { runs: Some(journal), ..RunsFile::default() }
     }
 
     fn start(&mut self, start: &CampaignStart) -> io::Result<()> {
-        fs::create_dir_all(&start.out)?;
+        fs::create_dir_all(&start.out).map_err(refused(&start.out))?;
+        self.path = start.out.join(JOURNAL);
         if self.runs.is_none() {
-            let file = File::create(start.out.join("runs.jsonl"))?;
+            let file = File::create(&self.path).map_err(refused(&self.path))?;
             // Some file systems have no locks.
             let _ = file.try_lock();
             self.runs = Some(file);
@@ -59,7 +66,7 @@ impl RunsFile {
         serde_json::to_writer(&mut line, record)?;
         line.push(b'\n');
         self.torn = true;
-        runs.write_all(&line)?;
+        runs.write_all(&line).map_err(refused(&self.path))?;
         self.torn = false;
         Ok(())
     }
@@ -128,7 +135,8 @@ impl Written<'_> {
 }
 
 fn write(out: &Path, content: &Written<'_>) -> io::Result<()> {
-    file::write(&out.join("campaign.json"), |out| json(out, content))
+    let path = out.join("campaign.json");
+    Ok(file::write(&path, |out| json(out, content)).map_err(refused(&path))?)
 }
 
 /// A campaign, read back to continue it or to merge it with others.
@@ -143,6 +151,8 @@ pub struct Journal {
     /// Whether it ended without interruption.
     pub ended: bool,
     pub took: Took,
+    /// The runs that `campaign.json` counts. It has none after a kill.
+    stated: Counts,
     path: PathBuf,
 }
 
@@ -171,11 +181,17 @@ struct End {
     tally: Counts,
 }
 
-#[derive(Default, Deserialize)]
+#[derive(Debug, Default, Deserialize)]
 struct Counts {
     valid: u64,
     invalid: u64,
     unknown: u64,
+}
+
+impl Counts {
+    fn runs(&self) -> u64 {
+        self.valid.saturating_add(self.invalid).saturating_add(self.unknown)
+    }
 }
 
 /// A campaign that has ended without interruption.
@@ -207,56 +223,122 @@ impl Took {
 }
 
 impl Journal {
-    /// Opens the campaign of a folder. The file is `runs.jsonl`, positioned at its end, and locked as
+    /// Opens a campaign to continue it. The file is `runs.jsonl`, positioned at its end, and locked as
     /// long as it is open.
     ///
     /// # Errors
     /// If a file is missing or malformed, or the campaign is still running.
     pub fn open(folder: &Path) -> Result<(Journal, File), FolderError> {
-        let CampaignFile { start, end, .. } = campaign(&folder.join("campaign.json"))?;
-        let path = folder.join("runs.jsonl");
+        let journal = Journal::of(folder)?;
+        let path = folder.join(JOURNAL);
         let mut file = file::open_journal(&path).map_err(refused(&path))?;
-        lock(&file, folder)?;
+        lock(|| file.try_lock(), folder)?;
         cut(&mut file).map_err(refused(&path))?;
-        let ended = end.as_ref().is_some_and(|end| !end.interrupted);
-        let End { causes, shrunk, controls, remarks, verification, took, .. } =
-            end.unwrap_or_default();
-        // A resumed campaign may change the working directory.
-        let path = std::path::absolute(&path).map_err(refused(&path))?;
-        Ok((
-            Journal { start, causes, shrunk, controls, remarks, verification, ended, took, path },
-            file,
-        ))
+        Ok((journal, file))
     }
 
-    /// The finished runs, each once, in the order in which they ended. Skips a line that a full disk left
-    /// incomplete.
+    /// Reads a campaign, which needs no permission to write.
+    ///
+    /// # Errors
+    /// If a file is missing or malformed, the campaign is still running, or it has ended and lost a run since.
+    pub fn read(folder: &Path) -> Result<Journal, FolderError> {
+        let journal = Journal::of(folder)?;
+        let path = folder.join(JOURNAL);
+        let file = file::read_journal(&path).map_err(refused(&path))?;
+        lock(|| file.try_lock_shared(), folder)?;
+        if journal.ended {
+            journal.require(journal.stated.runs(), "runs", |_| true)?;
+        }
+        Ok(journal)
+    }
+
+    fn of(folder: &Path) -> Result<Journal, FolderError> {
+        let CampaignFile { start, end, .. } = campaign(&folder.join("campaign.json"))?;
+        let ended = end.as_ref().is_some_and(|end| !end.interrupted);
+        let End { causes, shrunk, controls, remarks, verification, took, tally: stated, .. } =
+            end.unwrap_or_default();
+        // A resumed campaign may change the working directory.
+        let path = std::path::absolute(folder.join(JOURNAL)).map_err(refused(folder))?;
+        Ok(Journal {
+            start,
+            causes,
+            shrunk,
+            controls,
+            remarks,
+            verification,
+            ended,
+            took,
+            stated,
+            path,
+        })
+    }
+
+    /// A resumed campaign repeats the runs that it has lost, but a repetition must not clear a violation. It cannot if
+    /// the run is deterministic and the program is the same, as that of an interrupted campaign must be anyway.
+    ///
+    /// # Errors
+    /// If any other campaign has lost a violated run.
+    pub fn require_violations(&self) -> Result<(), FolderError> {
+        let is_repeatable = !self.ended && WorldKind::named(&self.start.world).is_deterministic();
+        if is_repeatable || self.stated.invalid == 0 {
+            return Ok(());
+        }
+        self.require(self.stated.invalid, "violated runs", |run| run.status == Status::Invalid)
+    }
+
+    fn require(
+        &self,
+        stated: u64,
+        noun: &'static str,
+        counts: fn(&RunRecord) -> bool,
+    ) -> Result<(), FolderError> {
+        let (mut found, mut line) = (0, None);
+        for (number, run) in (1..).zip(self.lines().map_err(refused(&self.path))?) {
+            match run {
+                Some(run) => found += u64::from(counts(&run)),
+                None => line = line.or(Some(number)),
+            }
+        }
+        match found < stated {
+            true => {
+                Err(FolderError::RunsLost { path: self.path.clone(), line, found, stated, noun })
+            }
+            false => Ok(()),
+        }
+    }
+
+    /// The finished runs, each once, in the order in which they ended. Skips unreadable lines, such as one that a full disk
+    /// left incomplete.
     pub fn runs(&self) -> io::Result<impl Iterator<Item = RunRecord> + use<>> {
-        let mut lines = BufReader::new(File::open(&self.path)?);
+        Ok(self.lines()?.flatten())
+    }
+
+    /// For each whole line its run, or none if it has no further run of this campaign.
+    fn lines(&self) -> io::Result<impl Iterator<Item = Option<RunRecord>> + use<>> {
+        let mut lines = BufReader::new(file::read_journal(&self.path)?);
         let (start, mut known) = (self.start.clone(), BTreeSet::new());
-        let next = move || {
+        Ok(iter::from_fn(move || {
             let mut line = Vec::new();
-            // An error ends the file: what is behind it was not finished.
-            let length = (&mut lines).take(MOST_JSON).read_until(b'\n', &mut line);
-            length.ok().filter(|length| *length > 0)?;
-            Some(serde_json::from_slice::<RunRecord>(&line).ok())
-        };
-        let new = move |run: &RunRecord| known.insert(start.turn(&run.workload, run.seed));
-        Ok(iter::from_fn(next).flatten().filter(new))
+            // An error ends the file, so the runs behind it count as lost.
+            (&mut lines).take(MOST_JSON).read_until(b'\n', &mut line).ok()?;
+            let run = serde_json::from_slice::<RunRecord>(line.strip_suffix(b"\n")?).ok();
+            Some(run.filter(|run| {
+                let turn = start.turn(&run.workload, run.seed);
+                turn.workload < start.workloads.len() && known.insert(turn)
+            }))
+        }))
     }
 }
 
 /// None if the campaign was interrupted, or is still running.
 pub fn ended(folder: &Path) -> Option<Ended> {
     let end = campaign(&folder.join("campaign.json")).ok()?.end?;
-    let Counts { valid, invalid, unknown } = end.tally;
-    let runs = valid.saturating_add(invalid).saturating_add(unknown);
-    (!end.interrupted).then_some(Ended { took: end.took, runs })
+    (!end.interrupted).then_some(Ended { took: end.took, runs: end.tally.runs() })
 }
 
 /// Whether a tester works on a campaign now.
 pub fn is_running(folder: &Path) -> bool {
-    let journal = file::open_journal(&folder.join("runs.jsonl"));
+    let journal = file::open_journal(&folder.join(JOURNAL));
     journal.is_ok_and(|file| matches!(file.try_lock(), Err(TryLockError::WouldBlock)))
 }
 
@@ -291,10 +373,10 @@ fn campaign(path: &Path) -> Result<CampaignFile, FolderError> {
 }
 
 /// The children of a killed tester may hold its lock for some more milliseconds.
-fn lock(file: &File, folder: &Path) -> Result<(), FolderError> {
+fn lock(try_lock: impl Fn() -> Result<(), TryLockError>, folder: &Path) -> Result<(), FolderError> {
     const TRIES: usize = 40;
     for _ in 0..TRIES {
-        match file.try_lock() {
+        match try_lock() {
             Err(TryLockError::WouldBlock) => sleep(Duration::from_millis(50)),
             // Some file systems have no locks.
             Ok(()) | Err(TryLockError::Error(_)) => return Ok(()),
@@ -365,6 +447,27 @@ mod tests {
             file.write_all(text.lines().last().unwrap().as_bytes()).unwrap();
             file.write_all(b"\n").unwrap();
             assert_eq!(fs::read_to_string(&path).unwrap(), text);
+        }
+    }
+
+    #[test]
+    fn a_lost_violation_is_repeated_only_in_an_interrupted_deterministic_campaign() {
+        for (world, interrupted, is_resumed) in
+            [("exact", true, true), ("exact", false, false), ("processes", true, false)]
+        {
+            let folder = tempfile::tempdir().unwrap();
+            let mut end = sample::campaign();
+            (end.start.out, end.start.world) = (folder.path().to_owned(), world.to_owned());
+            end.interrupted = interrupted;
+            let mut sink = RunsFile::new();
+            sink.event(&CampaignEvent::Started(Box::new(end.start.clone()))).unwrap();
+            for run in sample::runs(&end).into_iter().filter(|run| run.seed != 17) {
+                sink.event(&CampaignEvent::RunEnded(Box::new(run))).unwrap();
+            }
+            sink.event(&CampaignEvent::Ended(Box::new(end))).unwrap();
+            drop(sink);
+            let (journal, _) = Journal::open(folder.path()).unwrap();
+            assert_eq!(journal.require_violations().is_ok(), is_resumed, "{world}, {interrupted}");
         }
     }
 

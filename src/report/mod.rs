@@ -24,6 +24,7 @@ pub(crate) mod reproducer;
 #[cfg(test)]
 pub(crate) mod sample;
 mod search;
+pub(crate) mod stored;
 mod terminal;
 mod words;
 

@@ -34,7 +34,8 @@ pub fn read(path: &Path) -> Result<Vec<Regression>, FolderError> {
 /// # Errors
 /// If the file cannot be written; the old one stays.
 pub fn write(path: &Path, all: &[Regression]) -> io::Result<()> {
-    file::write_output(path, file::SHARED, |out| file::json_lines(out, all))
+    let written = file::write_output(path, file::SHARED, |out| file::json_lines(out, all));
+    Ok(written.map_err(file::refused(path))?)
 }
 
 #[cfg(test)]

@@ -23,7 +23,8 @@ pub(crate) struct Reproducer {
 
 impl Reproducer {
     pub(crate) fn write(&self, folder: &Path) -> io::Result<()> {
-        file::write(&folder.join(FILE), |out| json(out, self))
+        let path = folder.join(FILE);
+        Ok(file::write(&path, |out| json(out, self)).map_err(file::refused(&path))?)
     }
 
     /// The counterexamples of a run that have the file.

@@ -26,6 +26,7 @@ mod deadlines;
 mod defects;
 mod diagnostics;
 mod dimensions;
+mod dropped_evidence;
 mod exact;
 mod exact_host;
 mod exact_inputs;

@@ -116,6 +116,10 @@ fn shards_merge_and_resume_run_regressions_once() {
     let text = fs::read_to_string(campaign.join("runs.jsonl")).expect("the journal");
     fs::write(campaign.join("runs.jsonl"), text.lines().next().expect("a line").to_owned() + "\n")
         .expect("room");
+    let description = campaign.join("campaign.json");
+    let interrupted =
+        home.read(&description).replace("\"interrupted\": false", "\"interrupted\": true");
+    fs::write(description, interrupted).expect("room");
     let folder = campaign.display().to_string();
     let ended = home.chaos(&["run", "--resume", &folder, "--keep-regressions"]).code(1);
     assert!(ended.err.contains(&format!("{} runs", 8 + known)), "{ended}");

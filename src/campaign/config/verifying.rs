@@ -9,6 +9,7 @@ use crate::platform;
 use crate::record::SavedFinding;
 use crate::report::folder::{read_plan, read_without_messages};
 use crate::report::start_of;
+use crate::report::stored::{is_campaign, is_run};
 use anyhow::{Context, anyhow};
 use chaos::diagnostic::Diagnostic;
 use chaos::experiment::growth;
@@ -59,10 +60,9 @@ impl Merged {
     /// None if the folder is not in a campaign.
     fn around(folder: &Path, plan: &Plan, targets: &Targets) -> Result<Option<Merged>, Failure> {
         let folder = folder.canonicalize().unwrap_or_default();
-        let Some(saved) = folder.ancestors().find_map(|above| description(above, &plan.workload))
-        else {
-            return Ok(None);
-        };
+        let campaigns = folder.ancestors().filter(|above| is_campaign(above));
+        let mut all = campaigns.filter_map(|above| description(above, &plan.workload).transpose());
+        let Some(saved) = all.next().transpose()? else { return Ok(None) };
         let mut merged =
             Merged { saved, has_new_target: false, accepted: BTreeMap::new(), remark: None };
         let file = merged.saved.workloads[0].file.clone();
@@ -181,7 +181,7 @@ impl Surroundings {
             .and_then(|folder| folder.canonicalize().ok())
             .unwrap_or_default();
         let mut found = Surroundings {
-            originals: originals(&folder, plan, &options.world),
+            originals: originals(&folder, plan, &options.world)?,
             ..Surroundings::default()
         };
         if let Some(mut merged) = Merged::around(&folder, plan, targets)? {
@@ -222,14 +222,15 @@ impl Surroundings {
 }
 
 /// The plans of a counterexample, and of the run that was shrunk to it.
-fn originals(folder: &Path, measured: &Plan, world: &WorldOptions) -> Vec<Plan> {
-    let plans =
-        folder.ancestors().take(2).filter_map(|folder| read_plan(&folder.join("plan.json")).ok());
+fn originals(folder: &Path, measured: &Plan, world: &WorldOptions) -> Result<Vec<Plan>, Failure> {
+    let runs = folder.ancestors().take(2).filter(|run| is_run(run));
+    let plans = runs.map(|run| read_plan(&run.join("plan.json")));
+    let plans = plans.collect::<Result<Vec<_>, _>>().usage()?.into_iter();
     let in_this_mode = |plan: Plan| match plan.boot.is_some() && world.exact {
         true => world.machine.restore(plan, None),
         false => world.assign_boot(plan, 0),
     };
-    plans.filter(|plan| plan.workload == measured.workload).map(in_this_mode).collect()
+    Ok(plans.filter(|plan| plan.workload == measured.workload).map(in_this_mode).collect())
 }
 
 pub(super) fn use_programs(present: &Plan, plan: &mut Plan) {
@@ -251,12 +252,15 @@ fn points_before(folder: &Path, workload: &Workload) -> Arc<dyn KnownPoints> {
 }
 
 /// The description of the campaign in this folder, with only this workload. A verification passes on that of its campaign.
-fn description(folder: &Path, workload: &str) -> Option<SavedOptions> {
-    let start = start_of(folder).ok()?;
-    let mut saved: SavedOptions =
-        serde_json::from_value(start.recipe.clone().or(start.inherited_recipe.clone())?).ok()?;
-    saved.workloads = vec![saved.workloads.into_iter().nth(start.position(workload))?];
-    Some(saved)
+fn description(folder: &Path, workload: &str) -> Result<Option<SavedOptions>, Failure> {
+    let mut start = start_of(folder).usage()?;
+    start.recipe = start.recipe.take().or(start.inherited_recipe.take());
+    if start.recipe.is_none() {
+        return Ok(None);
+    }
+    let mut saved = SavedOptions::of(&start, folder)?;
+    let own = std::mem::take(&mut saved.workloads).into_iter().nth(start.position(workload));
+    Ok(own.map(|own| SavedOptions { workloads: vec![own], ..saved }))
 }
 
 /// A failure that needs none keeps all, because faults widen races.

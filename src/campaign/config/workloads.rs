@@ -5,6 +5,7 @@ use super::shipped;
 use crate::campaign::failure::{Blame, Failure};
 use crate::platform;
 use crate::report::file::{MOST_JSON, read as read_file};
+use crate::report::stored::run_in;
 use anyhow::{Context, anyhow};
 use chaos::plan::{PLAN_VERSION, Plan};
 use chaos::targets::{Project, Targets};
@@ -176,6 +177,10 @@ pub fn plan(
         }
         let name = || file.display().to_string();
         let plan = saved_plan(&file).with_context(name).usage()?;
+        // The other files say in which mode the run failed, and how.
+        run_in(what)
+            .map_err(|error| anyhow!("{error}. To use only the plan, name {}", name()))
+            .usage()?;
         platform::check_target(&plan.target, targets)?;
         plan.check(targets).map_err(|problem| anyhow!(problem)).with_context(name).usage()?;
         return Ok(match (world.exact, plan.boot.is_some() || plan.machine.is_some()) {

@@ -13,6 +13,7 @@ use crate::campaign::failure::{Blame, Failure};
 use crate::record::{
     CampaignEnd, CampaignEvent, CampaignStart, Remark, RunRecord, Runs, ShrunkRun, Sink,
 };
+use crate::report::stored::is_campaign;
 use crate::report::{IndexPage, Journal, RunsFile, Terminal, Took};
 use anyhow::{Context, anyhow};
 use chaos::diagnostic::Diagnostic;
@@ -165,7 +166,7 @@ fn parts(args: &MergeOptions) -> Result<Vec<Part>, Failure> {
         if !known.insert(fs::canonicalize(&folder).usage()?) {
             return Err(anyhow!("{}: named twice", folder.display())).usage();
         }
-        let (journal, _) = Journal::open(&folder).usage()?;
+        let journal = Journal::read(&folder).usage()?;
         let saved = SavedOptions::of(&journal.start, &folder)?;
         if let Some(first) = parts.first().filter(|first| !same(first, &journal, &saved)) {
             let (one, other) = (first.folder.display(), folder.display());
@@ -196,7 +197,7 @@ fn same(first: &Part, journal: &Journal, saved: &SavedOptions) -> bool {
 
 /// The campaigns in a folder and below it, in order of name.
 fn campaigns(folder: &Path, depth: usize) -> io::Result<Vec<PathBuf>> {
-    if folder.join("campaign.json").exists() {
+    if is_campaign(folder) {
         return Ok(vec![folder.to_owned()]);
     }
     let mut below = Vec::new();
@@ -233,9 +234,9 @@ fn missing(parts: &[Part]) -> Result<Option<String>, Failure> {
 /// The run of a shard as a run of the whole campaign. Copies its folder or its plan.
 fn adopted(mut run: RunRecord, part: &Part, out: &Path) -> Result<RunRecord, Failure> {
     if let Some(folder) = run.folder.as_deref().filter(|folder| folders::inside(folder)) {
-        let to = out.join(folder);
-        copy(&part.folder.join(folder), &to)
-            .with_context(|| to.display().to_string())
+        let (from, to) = (part.folder.join(folder), out.join(folder));
+        copy(&from, &to)
+            .with_context(|| format!("cannot copy {} to {}", from.display(), to.display()))
             .unavailable()?;
         run.replay = ReplayCommand::of_folder(&to, &part.saved.options.world).to_string();
     } else if let Some(file) = folders::stored_plan(&run, &part.folder) {

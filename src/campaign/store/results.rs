@@ -4,7 +4,7 @@ use crate::output::print_error;
 use crate::record::{
     CampaignEnd, CampaignEvent, CampaignStart, Cause, Control, Remark, RunRecord, ShrunkRun, Sink,
 };
-use crate::report::Took;
+use crate::report::{FolderError, Took};
 use chaos::diagnostic::Diagnostic;
 use chaos::experiment::verification::Verification;
 use chaos_backend_coverage::Coverage;
@@ -84,8 +84,8 @@ impl Results {
             self.is_full = true;
             // `--resume` continues it.
             self.end.interrupted = true;
-            let out = self.end.start.out.display();
-            print_error(&format!("no space is left for {out}: the campaign stops"));
+            let place = FolderError::file_of(&error).unwrap_or(&self.end.start.out).display();
+            print_error(&format!("no space is left for {place}: the campaign stops"));
         }
         self.unsaved.push(error);
     }

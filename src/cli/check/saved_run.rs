@@ -4,7 +4,8 @@
 use super::transactions::Subject;
 use super::{Answer, Options, budget, by_model, headed, note, unknown, valid, violated};
 use crate::cli::exit::{Blame, ExitCode, Failure};
-use crate::report::folder::read_without_messages;
+use crate::report::folder::{SavedRun, read_without_messages};
+use crate::report::stored::is_run;
 use chaos::check::PropertyExt;
 use chaos::check::{Outcome, Status, Verdict};
 use chaos::diagnostic::Diagnostic;
@@ -15,16 +16,17 @@ use std::time::Instant;
 /// The directory of a run, if the path is that or its history.
 pub(super) fn folder(path: &Path) -> Option<&Path> {
     let folder = if path.ends_with("history.jsonl") { path.parent()? } else { path };
-    ["plan.json", "verdict.json"].iter().all(|file| folder.join(file).is_file()).then_some(folder)
+    is_run(folder).then_some(folder)
 }
 
 pub(super) fn check(
     path: &Path,
     folder: &Path,
-    plan: &Plan,
     options: &Options,
     start: Instant,
 ) -> Result<Vec<Answer>, Failure> {
+    let saved = read_without_messages(folder).usage()?;
+    let plan = &saved.plan;
     let mut checks = plan.checks.clone();
     checks.retain(|property| reads_history(*property));
     let mut answers = Vec::new();
@@ -39,41 +41,36 @@ pub(super) fn check(
         answers = by_model(path, Some(plan), options, start)?;
     }
     if !checks.is_empty() {
-        let execution = read_without_messages(folder).usage()?.execution;
         let expired = || start.elapsed() > options.limit;
         let plan = Plan { checks, ..plan.clone() };
-        let outcomes = chaos::check::check(&plan, &execution, &budget(&expired));
+        let outcomes = chaos::check::check(&plan, &saved.execution, &budget(&expired));
         answers.extend(outcomes.iter().map(|outcome| answer(path, &plan, outcome, start)));
         if Subject::planned(&plan).is_some() && plan.read == "get" {
             answers.push(note(&"the results of `get` are not checked"));
         }
     }
-    answers.extend(left_out(path, folder, plan)?);
+    let has_violation = answers.iter().any(|(code, _)| *code == ExitCode::Violation);
+    answers.extend(left_out(path, &saved, has_violation));
     Ok(answers)
 }
 
 /// Names the properties that need more than the history. The programs of invariants are not executed, because the folder
-/// may come from elsewhere.
-fn left_out(path: &Path, folder: &Path, plan: &Plan) -> Result<Vec<Answer>, Failure> {
-    let saved = read_without_messages(folder).usage()?;
+/// may come from elsewhere. A violation of the run that no check has confirmed leaves the result unknown.
+fn left_out(path: &Path, saved: &SavedRun, has_violation: bool) -> Vec<Answer> {
     let (mut answers, mut names) = (Vec::new(), Vec::new());
-    for Outcome { property, verdict, .. } in
-        saved.outcomes.iter().filter(|outcome| !reads_history(outcome.property))
-    {
+    for Outcome { property, verdict, .. } in &saved.outcomes {
         let is_violated = matches!(verdict, Verdict::Invalid(_));
-        if is_violated && *property == Property::INVARIANTS {
-            let all = Vec::from_iter(
-                plan.invariants
-                    .iter()
-                    .map(|invariant| format!("`{}`", invariant.name.escape_debug())),
-            )
-            .join(", ");
-            let text = format!(
-                "{}: unknown: the run violated one of its invariants ({all}), which only `chaos replay` checks\n",
-                path.display()
-            );
+        if is_violated && !has_violation {
+            let why = match reads_history(*property) {
+                true => {
+                    "but its files do not show that: they are damaged, or the check has changed"
+                }
+                false => "which only `chaos replay` checks",
+            };
+            let text =
+                format!("{}: unknown: the run violated `{property}`, {why}\n", path.display());
             answers.push((ExitCode::Unknown, text));
-        } else {
+        } else if !reads_history(*property) {
             names.push(format!(
                 "`{property}`{}",
                 if is_violated { " (violated in the run)" } else { "" }
@@ -84,9 +81,9 @@ fn left_out(path: &Path, folder: &Path, plan: &Plan) -> Result<Vec<Answer>, Fail
         answers.push(note(&format!("only `chaos replay` checks {}", names.join(", "))));
     }
     let diagnostics =
-        chaos::check::diagnostics(plan, &saved.execution, Status::of(&saved.outcomes), &[]);
+        chaos::check::diagnostics(&saved.plan, &saved.execution, Status::of(&saved.outcomes), &[]);
     answers.extend(diagnostics.get(&Diagnostic::ReleaseIgnored).map(note));
-    Ok(answers)
+    answers
 }
 
 fn reads_history(property: Property) -> bool {

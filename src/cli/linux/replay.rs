@@ -16,6 +16,7 @@ use crate::record::CampaignEnd;
 use crate::report::folder::{
     SavedRun, read_environment, read_origin, read_plan, read_without_messages,
 };
+use crate::report::stored::run_in;
 use anyhow::anyhow;
 use chaos::faults::Trouble;
 use chaos::plan::Plan;
@@ -77,9 +78,7 @@ pub(super) fn replay(mut args: ReplayArgs, targets: &Targets) -> Result<ExitCode
 fn require_same_code(args: &ReplayArgs, plan: &Plan, targets: &Targets) -> Result<(), Failure> {
     let Some(folder) = &args.resume else { return Ok(()) };
     let first = folder.join("runs").join(plan.id().to_string());
-    let Some(saved) =
-        read_without_messages(&first).ok().and_then(|run| run.execution.exact.clone())
-    else {
+    let Some(saved) = run_in(&first).usage()?.and_then(|run| run.execution.exact.clone()) else {
         return Ok(());
     };
     let changes =
