@@ -2,8 +2,9 @@
 //!
 //! A test suite is a workload, and a test case is one of its properties, so names stay the same from one
 //! campaign to the next. A failing test of the user's, or a second finding of a property, is another test case, named by
-//! its kind or its id. An accepted finding is skipped. Unknown is an error, never a success, and so is an incomplete
-//! campaign. The output of a suite lists its diagnostics and its times to recover.
+//! its kind or its id. Each new finding is one failure. An accepted finding is skipped, and so is a property that was only
+//! violated as a consequence. Unknown is an error, never a success, and so is an incomplete campaign. The output of a suite
+//! lists its diagnostics and its times to recover.
 
 use super::{file, recoveries, words};
 use crate::record::{
@@ -34,11 +35,9 @@ impl Sink for JunitFile {
     fn event(&mut self, event: &CampaignEvent) -> io::Result<()> {
         let CampaignEvent::Ended(end) = event else { return Ok(()) };
         let report = report(end);
-        let named = |error: io::Error| {
-            io::Error::new(error.kind(), format!("{}: {error}", self.path.display()))
-        };
         let write = |out: &mut dyn io::Write| report.serialize(out).map_err(io::Error::other);
-        file::write_output(&self.path, file::SHARED, write).map_err(named)
+        Ok(file::write_output(&self.path, file::SHARED, write)
+            .map_err(file::refused(&self.path))?)
     }
 }
 
@@ -182,11 +181,17 @@ fn judged(
                 && it.example.failures.is_empty()
         };
         let cause = new().find(|it| it.consequences.contains(&property) || is_violated(it));
-        let status =
-            cause.map_or_else(|| undecided(property, verdicts), |it| failure(property, it, end));
+        let status = cause.map_or_else(|| undecided(property, verdicts), consequence);
         cases.push(TestCase::new(property.to_string(), status));
     }
     cases
+}
+
+fn consequence(cause: &Finding<'_>) -> TestCaseStatus {
+    let mut status = TestCaseStatus::skipped();
+    status.set_message(format!("violated as a consequence of {}", cause.id));
+    status.set_description(words::title(cause));
+    status
 }
 
 fn undecided(property: Property, verdicts: &Verdicts) -> TestCaseStatus {

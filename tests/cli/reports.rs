@@ -41,6 +41,44 @@ fn all_reports_have_the_same_sentence_and_command() {
     assert!(again.words().contains(&sentence), "the terminal says it too: {again}");
 }
 
+/// The second workload violates several properties with one finding.
+#[test]
+fn all_reports_count_and_name_findings_alike() {
+    let home = Home::with(
+        "{ target: raft, duration: 300ms, faults: [], invariants: [{ name: none, check: 'echo wrong; exit 1' }] }",
+    );
+    home.write(
+        "lossy.yaml",
+        "target: { name: raft, mutant: ack-before-sync, options: { election_timeout: 400ms } }
+nodes: 3\nclients: 2\nrate: 20/s\nduration: 3s
+faults: [kill: { victims: [all], every: 1500ms, lasts: 100ms }]",
+    );
+    let run = "run w.yaml lossy.yaml --sim --seed 1 -n 1 --no-shrink --junit j.xml";
+    let terminal = home.chaos(&Vec::from_iter(run.split(' '))).code(1);
+    let html = home.read(home.campaign("reports").join("index.html"));
+    let json =
+        home.chaos(&["merge", "reports", "--out", "merged", "--format", "json"]).code(1).json();
+    let (findings, junit) = (json["findings"].as_array().unwrap(), home.read("j.xml"));
+    let ids = Vec::from_iter(findings.iter().map(|finding| finding["id"].as_str().unwrap()));
+    assert_eq!(ids.len(), 2, "{json}");
+
+    let between = |text: &str, start: &str, end: char| -> Vec<String> {
+        text.split(start).skip(1).map(|rest| rest.split(end).next().unwrap().to_owned()).collect()
+    };
+    assert_eq!(between(&terminal.out, "\n    id      ", '\n'), ids, "{terminal}");
+    assert_eq!(between(&html, "new</span><code>", '<'), ids, "{html}");
+    assert_eq!(between(&junit, "\nid: ", '\n'), ids, "{junit}");
+    assert_eq!(junit.matches("<failure ").count(), ids.len(), "{junit}");
+    assert!(html.contains("2 new, 0 accepted"), "{html}");
+    let title = findings[1]["title"].as_str().unwrap();
+    for text in [&terminal.words(), &html, &junit] {
+        assert!(text.contains(title), "{title}: {text}");
+    }
+    let consequences = findings[1]["consequences"].as_array().unwrap().len();
+    let skipped = format!("<skipped message=\"violated as a consequence of {}\"", ids[1]);
+    assert!(consequences > 0 && junit.matches(&skipped).count() == consequences, "{junit}");
+}
+
 #[test]
 fn annotations_are_written_on_github_only() {
     let home = home();
