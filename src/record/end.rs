@@ -127,7 +127,9 @@ impl CampaignEnd {
             if *changed && now == Recurrence::Passes {
                 later.push((&saved.workload, Diagnostic::RegressionChanged { seed: saved.seed }));
             } else if let Some(verification) = self.verification(saved)
-                && (verification.missing.is_some() || verification.unfinished)
+                && (verification.missing.is_some()
+                    || verification.unfinished
+                    || !verification.ineffective_faults.is_empty())
                 && let Some(reason) = verification.doubt()
             {
                 let failure = saved

@@ -35,6 +35,7 @@ mod jobs;
 mod known;
 mod lab;
 pub mod measurement;
+mod needed_faults;
 pub mod needs;
 mod rate;
 mod repetition;
@@ -52,6 +53,7 @@ mod witness;
 
 pub use jobs::Watch;
 pub use lab::{Conclusion, Context, Experiment, Lab, Logged, Purpose, Trial, TrialId};
+pub use needed_faults::NeededFaults;
 pub use rate::Rate;
 pub use repetition::is_only_stalled;
 pub use spent::{Probe, Spent};

@@ -11,6 +11,7 @@ use crate::facts::notes::{
 };
 use crate::facts::probe::{Outcome, Probe, Sample, Samples, Stage};
 use crate::faults::NodeSpec;
+use crate::faults::command::Command;
 use crate::faults::kill::Kill;
 use crate::faults::pause::Pause;
 use crate::faults::power_cut::PowerCut;
@@ -36,6 +37,11 @@ fn plan(faults: &str) -> Plan {
         let fault = match kind {
             "kill" => Kill { victims }.into(),
             "pause" => Pause { victims }.into(),
+            "compact" | "backup" => {
+                let (run, timeout) = (kind.to_owned(), Nanos(1));
+                Command { victims, run, heal: None, restart: false, timeout, overlaps: false }
+                    .into()
+            }
             _ => PowerCut { victims, spared: Default::default() }.into(),
         };
         PlannedFault { at: Nanos(1), when: Moment::Anytime, lasts: Nanos(1), fault, draw: 0 }
@@ -492,7 +498,8 @@ fn verified_accepting(
     rounds: usize,
 ) -> (Verification, Status) {
     let context = accepting(ids);
-    let signature = case(small.clone(), broken, &context).failures[0].signature();
+    let failure = case(small.clone(), broken, &context).failures.remove(0);
+    let signature = failure.signature();
     let experiment =
         Experiment::new(&context, |lab| measure(lab, small.clone(), None, signature.clone()));
     let measured = drive(experiment, broken, usize::MAX).value;
@@ -501,6 +508,7 @@ fn verified_accepting(
         signature,
         before: measured.rate,
         witnesses: measured.witnesses,
+        faults: NeededFaults::of(&failure.id, small),
         originals: with("kill pause"),
         new_runs: Vec::new(),
         earlier: Verification::default(),
@@ -564,6 +572,38 @@ fn a_fix_needs_evidence_and_breadth() {
     }
     let (stopped, _) = verified(&plan("kill"), volatile, durable, 1);
     assert!(stopped.now.of == 5 && stopped.unfinished && !stopped.is_fixed(), "{stopped:?}");
+}
+
+/// A durable store at which this fault has no effect.
+fn resists_if(condition: bool, fault: &str, plan: &Plan) -> Recorded {
+    let (mut execution, fault) = (durable(plan), self::plan(fault).faults.remove(0).fault);
+    for (record, planned) in execution.faults.iter_mut().zip(&plan.faults) {
+        if condition && planned.fault == fault {
+            (record.effect, record.what) = (None, "it was refused".to_owned());
+        }
+    }
+    execution
+}
+
+#[test]
+fn each_fault_that_a_finding_needs_must_take_effect_in_its_verification() {
+    let table: [(&str, Program, Option<&str>); 4] = [
+        ("kill", |plan| resists_if(true, "kill", plan), Some("a `restart` fault")),
+        (
+            "kill backup compact",
+            |plan| resists_if(true, "compact", plan),
+            Some("the command `compact`"),
+        ),
+        ("kill compact", |plan| resists_if(plan.seed % 2 == 0, "compact", plan), None),
+        // Only the original plan shows that the fault still works.
+        ("kill", |plan| resists_if(plan.faults.len() == 1, "kill", plan), None),
+    ];
+    for (faults, edited, expected) in table {
+        let (verification, _) = verified(&plan(faults), volatile, edited, usize::MAX);
+        let doubt =
+            |fault| format!("the finding needs {fault}, which never took effect: it was refused");
+        assert_eq!(verification.doubt(), expected.map(doubt), "{faults}");
+    }
 }
 
 #[test]

@@ -2,7 +2,7 @@
 //!
 //! 1. So many neighbours of the counterexample pass that chance cannot explain it, given their
 //!    [earlier rate](super::measurement).
-//! 2. They have the [evidence](Witness) that the failure could have shown.
+//! 2. They have the [evidence](Witness) that the failure could have shown, and [its faults](NeededFaults) take effect.
 //! 3. The original plan passes too, because half a fix may cover just the counterexample.
 //! 4. So do runs with the finding's faults at the [I/O points that the fix has added](PointSearch).
 //! 5. So do the [new runs](Claim::judge_new_run) of the campaign around it.
@@ -10,6 +10,7 @@
 use super::excuses::{settle, without_faults};
 use super::lab::{Lab, Purpose};
 use super::measurement::{MAX_INCONCLUSIVE, TrialResult};
+use super::needed_faults::NeededFaults;
 use super::rate::{MAX_PASSES, Rate};
 use super::vary::{neighbour, on_behalf_of};
 use super::verdict::Examined;
@@ -22,7 +23,7 @@ use crate::story::words::count;
 use crate::world::WorldKind;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 
@@ -65,6 +66,7 @@ pub struct Claim {
     pub signature: Signature,
     pub before: Option<Rate>,
     pub witnesses: BTreeSet<Witness>,
+    pub faults: NeededFaults,
     /// The other plans that have shown it.
     pub originals: Vec<Plan>,
     /// The plans of a few seeds for a regression, whose campaign may have hardly any other run.
@@ -134,6 +136,7 @@ impl Claim {
             },
             differs: result == TrialResult::OtherFailure,
             missing,
+            ineffective_faults: self.faults.ineffective_in(case),
             ..Verification::default()
         }
     }
@@ -177,6 +180,9 @@ pub struct Verification {
     /// The evidence that is missing, such as a test that did not run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub missing: Option<String>,
+    /// The faults that the finding needs and that took effect in no execution, each with an attempt to inject it.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub ineffective_faults: BTreeMap<String, String>,
     /// Whether a time limit or an interruption ended it.
     #[serde(default)]
     pub unfinished: bool,
@@ -203,9 +209,20 @@ impl Verification {
         self.new_runs.failed += run.new_runs.failed;
         self.new_runs.of += run.new_runs.of;
         self.differs |= run.differs;
+        self.keep_ineffective(&run.ineffective_faults);
         let has_no_verdict =
             (is_last && self.new_runs.of == 0).then(|| "no new run had a verdict on it".to_owned());
         self.missing = self.missing.take().or_else(|| run.missing.clone()).or(has_no_verdict);
+    }
+
+    /// Keeps the faults that took no effect in a further execution either.
+    fn keep_ineffective(&mut self, further: &BTreeMap<String, String>) {
+        self.ineffective_faults.retain(|fault, _| further.contains_key(fault));
+        for (fault, attempt) in &mut self.ineffective_faults {
+            if attempt.is_empty() {
+                attempt.clone_from(&further[fault]);
+            }
+        }
     }
 
     pub fn is_fixed(&self) -> bool {
@@ -219,6 +236,10 @@ impl Verification {
             _ if self.differs => "its property is violated in another way".to_owned(),
             _ if let Some(missing) = &self.missing => missing.clone(),
             _ if self.unfinished => "it was stopped before its end".to_owned(),
+            _ if let Some((fault, attempt)) = self.ineffective_faults.first_key_value() => {
+                let colon = if attempt.is_empty() { "" } else { ": " };
+                format!("the finding needs {fault}, which never took effect{colon}{attempt}")
+            }
             _ if self.may_hide_failures() => {
                 format!("{} had no verdict on it", count(self.inconclusive, "further schedule"))
             }
@@ -331,6 +352,7 @@ pub(super) async fn verify(lab: &Lab, run: &Case, claim: &Claim) -> (Verificatio
             before: claim.before,
             now: claim.earlier.now,
             inconclusive: claim.earlier.inconclusive,
+            ineffective_faults: claim.faults.ineffective_in(run),
             ..Verification::default()
         },
         unseen: claim.witnesses.iter().filter(|witness| !witness.is_in(run)).cloned().collect(),
@@ -408,6 +430,9 @@ impl Verifier<'_> {
                     return None;
                 }
                 self.unseen.retain(|witness| !witness.is_in(&trial));
+                if !self.result.ineffective_faults.is_empty() {
+                    self.result.keep_ineffective(&self.claim.faults.ineffective_in(&trial));
+                }
             }
             TrialResult::Inconclusive => return None,
         }

@@ -10,7 +10,7 @@ use super::verifying::{NewRuns, Surroundings, use_programs};
 use crate::record::{CampaignStart, RunRecord};
 use crate::report::folder::read_plan;
 use chaos::experiment::verification::{Claim, Effort, Verification};
-use chaos::experiment::{Context, Watch, Witness, vary};
+use chaos::experiment::{Context, NeededFaults, Watch, Witness, vary};
 use chaos::finding::Signature;
 use chaos::plan::{Boot, Lineage, Plan};
 use chaos::shrink::Interrupt;
@@ -85,12 +85,13 @@ impl Spec {
 
     /// The failure that a plan was saved for, with its title.
     pub fn claim(&self, plan: &Plan) -> Option<(String, Claim)> {
-        let Source::Workloads(workloads) = &self.source else {
+        if let Source::Plan(counterexample) = &self.source {
             let finding = self.start.verifies.as_ref()?;
             let claim = Claim {
                 signature: finding.signature(),
                 before: finding.before,
                 witnesses: finding.witnesses.clone(),
+                faults: NeededFaults::of(&finding.id, counterexample),
                 originals: self.surroundings.originals.clone(),
                 new_runs: Vec::new(),
                 earlier: self.surroundings.earlier.clone(),
@@ -99,7 +100,8 @@ impl Spec {
                 objection: self.surroundings.objection.clone(),
             };
             return Some((finding.title.clone(), claim));
-        };
+        }
+        let Source::Workloads(workloads) = &self.source else { return None };
         let mut all = self
             .start
             .regressions
@@ -135,10 +137,12 @@ impl Spec {
         let found_in = saved.finding.as_ref().and_then(|found| found.sources.clone());
         let is_unchanged = found_in.is_some() && found_in == Sources::digest(&workload.target);
         let (points, objection) = (None, is_unchanged.then(|| NOTHING_CHANGED.to_owned()));
+        let faults = saved.finding.as_ref().map(|found| NeededFaults::of(&found.id, plan));
         let claim = Claim {
             signature,
             before,
             witnesses,
+            faults: faults.unwrap_or_default(),
             originals,
             new_runs,
             earlier,

@@ -165,14 +165,9 @@ impl Classifier<'_> {
 
     /// The plan with only those faults of an execution that have no other needs.
     pub(super) fn restricted(&self, execution: &Execution, kept: &Needs) -> Plan {
-        let mut plan = self.plan.as_executed(execution);
-        let (records, drill) = execution.faults.split_at(before_drill(execution).len());
-        let mut of_steps = records.iter().filter(|it| !it.victims.is_empty());
-        for (index, planned) in std::mem::take(&mut plan.faults).into_iter().enumerate() {
-            let record = match self.plan.has_generated_steps() {
-                true => of_steps.next(),
-                false => records.iter().find(|it| it.index == index),
-            };
+        let (mut plan, records) = with_records(self.plan, execution);
+        let drill = &execution.faults[before_drill(execution).len()..];
+        for (planned, record) in std::mem::take(&mut plan.faults).into_iter().zip(records) {
             let faults = record.map(|it| self.parts(&planned.fault, it, kept)).unwrap_or_default();
             plan.faults
                 .extend(faults.into_iter().map(|fault| PlannedFault { fault, ..planned.clone() }));
@@ -219,6 +214,26 @@ impl Classifier<'_> {
         };
         self.classify(kind, &victims)
     }
+}
+
+/// The plan [as it was executed](Plan::as_executed), and the record of each of its faults.
+pub fn with_records<'e>(
+    plan: &Plan,
+    execution: &'e Execution,
+) -> (Plan, Vec<Option<&'e FaultRecord>>) {
+    let (executed, records) = (plan.as_executed(execution), before_drill(execution));
+    let mut of_steps = records.iter().filter(|record| !record.victims.is_empty());
+    let record = |index| match plan.has_generated_steps() {
+        true => of_steps.next(),
+        false => records.iter().find(|record| record.index == index),
+    };
+    let records = (0..executed.faults.len()).map(record).collect();
+    (executed, records)
+}
+
+/// The class of a kind of fault, as an id names it.
+pub fn class_name(kind: &str) -> Option<&'static str> {
+    Class::of(kind).map(Class::name)
 }
 
 fn roles(plan: &Plan) -> usize {

@@ -1,0 +1,63 @@
+//! The faults that a finding needs. Each must take effect in some execution of its verification, or else the edit may
+//! only have disabled the fault.
+//!
+//! One execution suffices, because a right fix may refuse a command during another fault.
+
+use crate::faults::{Fault, command};
+use crate::finding::needs::{class_name, is_needed, with_records};
+use crate::finding::{Case, Id};
+use crate::plan::{Moment, Plan};
+use crate::text::one_line;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The classes of faults, and each of the user's commands by itself, as phrases for a message.
+#[derive(Clone, Debug, Default)]
+pub struct NeededFaults(BTreeSet<String>);
+
+impl NeededFaults {
+    /// A fix may remove the I/O point that a fault waits for. The search of new points makes up for that.
+    pub fn of(finding: &Id, counterexample: &Plan) -> NeededFaults {
+        let planned = counterexample.faults.iter();
+        let planned = planned.filter(|planned| !matches!(planned.when, Moment::Point { .. }));
+        let of_steps = counterexample.script.iter().filter_map(|step| step.act.fault_kind());
+        let kinds = planned.map(|planned| planned.fault.kind()).chain(of_steps);
+        let mut names: BTreeSet<_> =
+            kinds.filter(|kind| is_needed(kind, finding)).filter_map(name_of_class).collect();
+        if is_needed(command::KIND.name, finding) {
+            names.extend(counterexample.all_faults().filter_map(name_of_command));
+        }
+        NeededFaults(names)
+    }
+
+    /// Those that took no effect in an execution, each with its first attempt, or an empty text if there was none.
+    pub(super) fn ineffective_in(&self, case: &Case) -> BTreeMap<String, String> {
+        let records = case.execution.faults.iter();
+        let mut attempts = Vec::from_iter(records.map(|own| (name_of_class(&own.kind), own)));
+        if case.execution.faults.iter().any(|record| record.kind == command::KIND.name) {
+            let (plan, records) = with_records(&case.plan, &case.execution);
+            let pairs = plan.faults.iter().zip(records);
+            attempts.extend(
+                pairs.filter_map(|(planned, own)| Some((name_of_command(&planned.fault), own?))),
+            );
+        }
+        let mut ineffective = BTreeMap::new();
+        for name in &self.0 {
+            let mut own = attempts.iter().filter(|(own, _)| own.as_ref() == Some(name));
+            if own.clone().all(|(_, record)| record.effect.is_none()) {
+                let attempt = own.next().map(|(_, record)| record.what.clone());
+                ineffective.insert(name.clone(), attempt.unwrap_or_default());
+            }
+        }
+        ineffective
+    }
+}
+
+fn name_of_class(kind: &str) -> Option<String> {
+    let class = class_name(kind).filter(|_| kind != command::KIND.name)?;
+    Some(format!("a `{class}` fault"))
+}
+
+fn name_of_command(fault: &Fault) -> Option<String> {
+    let Fault::Command(command) = fault else { return None };
+    Some(format!("the command `{}`", one_line(command.run.trim())))
+}
