@@ -1,8 +1,9 @@
 //! The files of the user's project: those in the working directory that git does not ignore.
 //!
 //! A command names only its first file, which imports others. So all are taken, as in the context of `docker build`.
+//! A symbolic link is taken only if its target is, so that it cannot bring a secret to a cluster.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::rc::Rc;
@@ -22,15 +23,17 @@ pub(super) struct Project {
     pub(super) directories: BTreeSet<PathBuf>,
     /// Files and directories that commands may use, but that are not among `files`.
     pub(super) left_out: BTreeSet<PathBuf>,
-    /// The symbolic links and the paths of commands that bring in ignored or outside files.
+    /// The paths of commands that bring in ignored or outside files.
     pub(super) extras: BTreeSet<PathBuf>,
+    /// The canonical paths of its files and directories.
+    originals: BTreeSet<PathBuf>,
 }
 
 impl Project {
     /// `root` is canonical. A home directory is no project.
     pub(super) fn at(root: &Path) -> Project {
         let (top, is_home) = (Path::new(""), env::home_dir().is_some_and(|home| home == root));
-        let whole = if is_home { None } else { Project::below(root, top) };
+        let whole = if is_home { None } else { Project::below(root, top, BTreeSet::new()) };
         whole.unwrap_or_else(|| Project {
             root: root.to_owned(),
             left_out: entries(root, top).into_iter().collect(),
@@ -38,37 +41,43 @@ impl Project {
         })
     }
 
-    /// None if the directory exceeds a limit.
-    fn below(root: &Path, top: &Path) -> Option<Project> {
-        let mut project = Project { root: root.to_owned(), ..Project::default() };
-        let mut pending = vec![(top.to_owned(), Rules::of(root, top))];
-        let (mut bytes, mut links) = (0, Vec::new());
-        while let Some((directory, rules)) = pending.pop() {
-            for path in entries(root, &directory) {
-                let place = root.join(&path);
-                let Ok(metadata) = place.metadata() else { continue };
-                let is_link = place.is_symlink();
-                if rules.ignore(&path, metadata.is_dir() && !is_link) {
-                    project.left_out.insert(path);
-                    continue;
-                }
-                links.extend(is_link.then(|| path.clone()));
-                if metadata.is_file() {
-                    bytes += metadata.len();
-                    project.files.insert(path);
-                } else if metadata.is_dir() && path.iter().count() < DEEPEST {
-                    let has_own = is_link || place.join(".git").exists();
-                    let rules = if has_own { Rules::of(root, &path) } else { rules.clone() };
-                    pending.push((path, rules));
-                }
+    /// None if the directory exceeds a limit. `originals` are those of the rest of the project.
+    fn below(root: &Path, top: &Path, originals: BTreeSet<PathBuf>) -> Option<Project> {
+        let mut project = Project { root: root.to_owned(), originals, ..Project::default() };
+        let mut pending = VecDeque::from([(top.to_owned(), Rules::of(root, top))]);
+        let mut bytes = 0;
+        while let Some((path, rules)) = pending.pop_front() {
+            let place = root.join(&path);
+            let (Ok(metadata), Ok(original)) = (place.metadata(), place.canonicalize()) else {
+                continue;
+            };
+            let is_link = path != top && place.is_symlink();
+            if path != top && rules.ignore(&path, metadata.is_dir() && !is_link)
+                || (is_link && !project.originals.contains(&original))
+            {
+                project.left_out.insert(path);
+                continue;
             }
-            project.directories.insert(directory);
+            project.originals.insert(original);
+            if metadata.is_file() {
+                bytes += metadata.len();
+                project.files.insert(path);
+            } else if metadata.is_dir() && path.iter().count() < DEEPEST {
+                let has_own = is_link || (path != top && place.join(".git").exists());
+                let rules = if has_own { Rules::of(root, &path) } else { rules };
+                for entry in entries(root, &path) {
+                    // Links come last, when all that they may lead to is known.
+                    match root.join(&entry).is_symlink() {
+                        true => pending.push_back((entry, rules.clone())),
+                        false => pending.push_front((entry, rules.clone())),
+                    }
+                }
+                project.directories.insert(path);
+            }
             if project.files.len() + project.directories.len() > MOST_FILES || bytes > MOST_BYTES {
                 return None;
             }
         }
-        links.retain(|link| !project.resolve(link).is_some_and(|target| project.has(&target)));
-        project.extras.extend(links);
         Some(project)
     }
 
@@ -91,12 +100,12 @@ impl Project {
             self.files.insert(path.to_owned());
         } else if place.is_dir()
             && !is_derived(&place)
-            && let Some(part) = Project::below(&self.root, path)
+            && let Some(part) = Project::below(&self.root, path, self.originals.clone())
         {
             self.files.extend(part.files);
             self.directories.extend(part.directories);
             self.left_out.extend(part.left_out);
-            self.extras.extend(part.extras);
+            self.originals = part.originals;
         } else {
             self.left_out.insert(path.to_owned());
             return;
@@ -169,19 +178,22 @@ mod tests {
             touch app/a app/.env lib/key lib/inner/token lib/gen/b lib/gen/.env
             git init -q lib; printf 'key\ngen\n' >lib/.gitignore
             git init -q lib/inner; echo token >lib/inner/.gitignore
-            ln -s ../outside far; ln -s app/a near";
+            ln -s ../outside far; ln -s ../outside named; ln -s .. up; ln -s lib/key key
+            ln -s app/a near; ln -s app alias; ln -s ../key lib/gen/key; ln -s b lib/gen/c";
         let made = Command::new("sh").args(["-ec", script]).current_dir(&home).status();
         assert!(made.unwrap().success());
         let mut project = Project::at(&home.path().join("p").canonicalize().unwrap());
-        for named in ["app", "lib", "lib/gen", "missing"] {
+        for named in ["app", "lib", "lib/gen", "missing", "named"] {
             project.add(Path::new(named));
         }
         let paths = |text: &str| text.split(' ').map(PathBuf::from).collect::<BTreeSet<_>>();
-        let files = "app/a far near lib/.gitignore lib/inner/.gitignore lib/gen/b";
+        let files =
+            "app/a alias/a named near lib/.gitignore lib/inner/.gitignore lib/gen/b lib/gen/c";
         assert_eq!(project.files, paths(files));
-        assert_eq!(project.extras, paths("far lib/gen"));
+        assert_eq!(project.extras, paths("named lib/gen"));
         let omitted: BTreeSet<_> = project.omitted().into_iter().cloned().collect();
-        assert_eq!(omitted, paths("app/.env lib/key lib/inner/token lib/gen/.env"));
+        let ignored = paths("app/.env alias/.env lib/key lib/inner/token lib/gen/.env");
+        assert_eq!(omitted, &ignored | &paths("far up key lib/gen/key"));
         assert!(project.directories.contains(Path::new("empty")));
     }
 }
