@@ -136,7 +136,11 @@ impl MaelstromClient {
         let answer = self.ask(json!({ "type": "poll", "offsets": { key: from } })).await?;
         let messages = answer["msgs"].as_object().map(|logs| logs.get(key).map(value));
         Ok(match messages {
-            Some(Some(Value::List(messages))) => Ok(messages),
+            Some(Some(Value::List(messages)))
+                if messages.iter().all(|own| offset(own).is_some()) =>
+            {
+                Ok(messages)
+            }
             Some(None) if answer["type"] == "poll_ok" => Ok(Vec::new()),
             None if is_missing(&answer) => Ok(Vec::new()),
             _ => Err(unexpected("poll", "msgs", &answer, self.node)?),
@@ -214,8 +218,8 @@ fn is_missing(answer: &Json) -> bool {
 /// The offset of a message that was polled.
 fn offset(message: &Value) -> Option<i64> {
     match message {
-        Value::List(pair) => match pair.first() {
-            Some(Value::Int(offset)) => Some(*offset),
+        Value::List(pair) => match pair[..] {
+            [Value::Int(offset), _] => Some(offset),
             _ => None,
         },
         _ => None,
@@ -368,9 +372,13 @@ fn read_by(steps: &Value, answer: &Json, read: fn(&Json) -> Value) -> Value {
     Value::List(steps)
 }
 
+/// Keeps what is no number, because no client has appended that.
 fn list(list: &Json) -> Value {
-    let numbers = list.as_array().into_iter().flatten().filter_map(Json::as_i64);
-    Value::List(numbers.map(Value::Int).collect())
+    match value(list) {
+        Value::Nil => Value::List(Vec::new()),
+        list @ Value::List(_) => list,
+        other => Value::List(vec![other]),
+    }
 }
 
 #[cfg(test)]
@@ -474,5 +482,12 @@ mod tests {
         let answer = json!({ "type": "txn_ok", "txn": [["append", 3, 7], ["r", 3, [2, 7]]] });
         let list = Value::List(vec![Value::Int(2), Value::Int(7)]);
         assert_eq!(reply("txn", &txn, &answer), Reply::Ok(Value::List(vec![append, read(list)])));
+    }
+
+    #[test]
+    fn a_read_keeps_elements_that_are_no_numbers() {
+        let answer = json!({ "type": "txn_ok", "txn": [["r", 3, [2.0, "junk"]]] });
+        let list = Value::List(vec![Value::Int(2), "junk".into()]);
+        assert_eq!(reply("txn", &op("get", Value::Nil), &answer), Reply::Ok(list));
     }
 }

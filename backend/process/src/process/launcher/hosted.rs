@@ -102,7 +102,7 @@ impl Software for Hosted {
     }
 
     fn read(&self, line: &[u8], _: &Place, means: &mut dyn FnMut(Output)) {
-        let Ok(text) = std::str::from_utf8(line.trim_ascii_end()) else { return };
+        let text = &*String::from_utf8_lossy(line.trim_ascii_end());
         if let Some(observed) = Observed::from_line(text) {
             means(match observed {
                 Ok(Observed { time, clock, observation, .. }) => {
