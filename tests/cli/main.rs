@@ -41,6 +41,7 @@ mod http;
 mod images;
 mod init;
 mod invariants;
+mod isolation;
 #[cfg(backend)]
 mod jepsen;
 mod kernel_source;
