@@ -338,8 +338,8 @@ impl CampaignEnd {
             _ if same_trace => {
                 "the run executed as before, so the check has changed since".to_owned()
             }
-            // Plans of the first versions name no rules.
-            0 | RULES => format!(
+            // Earlier rules are still followed. Plans of the first versions name none.
+            0..=RULES => format!(
                 "the run diverged from the saved one, so `{target}` or chaos has changed since"
             ),
             rules => format!(

@@ -141,7 +141,9 @@ fn plans_of_earlier_releases_lack_the_faults_between_services() {
         assert!(kinds(&workload).contains(&kind) && !kinds(&earlier).contains(&kind), "{kind}");
     }
     let is_found = |saved: chaos::plan::Plan| {
-        draw::saved_plan(&workload, saved.seed, &saved.fingerprint()) == Some(saved)
+        // A plan that today's sampling also yields is executed by today's rules.
+        let found = draw::saved_plan(&workload, saved.seed, &saved.fingerprint());
+        found.is_some_and(|found| saved == chaos::plan::Plan { rules: saved.rules, ..found })
     };
     assert!((0..20).map(|seed| draw::plan(&earlier, seed)).all(is_found));
 }
