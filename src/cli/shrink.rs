@@ -84,7 +84,7 @@ pub(super) fn shrink(
     };
     complain(&goal.signature.to_string());
     if !plan.target.is_test() {
-        complain(&format!("from {}", Size::of(plan)));
+        complain(&format!("from a plan of {}", Size::of(plan)));
     }
     let start = (plan, Some(execution));
     let show = trial_counter();
@@ -239,7 +239,7 @@ fn progress() -> impl FnMut(&Plan) {
             needs = now;
         } else if last.is_none_or(|last: Instant| last.elapsed() > PACE) {
             last = Some(Instant::now());
-            complain(&format!("{seconds:5.1} s: {}", Size::of(plan)));
+            complain(&format!("{seconds:5.1} s: a plan of {}", Size::of(plan)));
         }
     }
 }

@@ -8,6 +8,7 @@
 //! faults.jsonl   what became of each fault
 //! messages.jsonl a header, then the messages between nodes, if they were recorded
 //! steps.jsonl    for a failure in the simulator, the steps of nodes
+//! files.jsonl    for a failure of real nodes, their files at each restart
 //! traffic.pcapng the packets between real nodes, if they were captured
 //! nodes/n1/      stderr.log, and notes.log with the node's notes and roles
 //! written/       in real time, the files that it wrote to the working directory; written.txt lists them
@@ -61,6 +62,7 @@ pub const PAGE: &str = "report.html";
 pub(crate) const PACKETS: &str = "traffic.pcapng";
 
 const STEPS: &str = "steps.jsonl";
+const LISTINGS: &str = "files.jsonl";
 
 /// The smallest case of a run, in its folder.
 pub const SHRUNK: &str = "shrunk";
@@ -202,6 +204,9 @@ fn write_files(folder: &Path, run: &Run<'_>) -> Result<(), FolderError> {
     if run.violation().is_some() && !execution.facts.steps.is_empty() {
         written.push(put(folder, STEPS, |out| json_lines(out, &execution.facts.steps)));
     }
+    if run.violation().is_some() && !execution.facts.listings.is_empty() {
+        written.push(put(folder, LISTINGS, |out| json_lines(out, &execution.facts.listings)));
+    }
     written.extend((1..).map(NodeId).zip(&execution.nodes).map(|(id, node)| {
         let own = folder.join("nodes").join(id.to_string());
         create(&own)?;
@@ -259,10 +264,16 @@ fn working_directory(folder: &Path, written: &Written) -> Result<(), FolderError
 }
 
 /// Links the page of a run and that of its counterexample in the folder `case` to each other, unless shrinking removed nothing.
+/// The counterexample gets `title`, that of its finding, because the whole run may prove more about the same failure.
 ///
 /// # Errors
 /// If a page cannot be read or written.
-pub fn link_shrunk(folder: &Path, case: &str, shrunk: &ShrunkRun) -> Result<(), FolderError> {
+pub fn link_shrunk(
+    folder: &Path,
+    case: &str,
+    shrunk: &ShrunkRun,
+    title: Option<&str>,
+) -> Result<(), FolderError> {
     let edit = |page: PathBuf, change: &dyn Fn(&str) -> String| {
         let known = file::read(&page, MOST_JSON).map_err(refused(&page))?;
         let changed = change(&String::from_utf8_lossy(&known));
@@ -281,6 +292,7 @@ pub fn link_shrunk(folder: &Path, case: &str, shrunk: &ShrunkRun) -> Result<(), 
     edit(folder.join(case).join(PAGE), &|page| {
         // Shrinking may have changed the seed.
         let page = html::with_name(page, &format!("run {}, shrunk", shrunk.seed));
+        let page = title.map(|title| html::with_title(&page, title)).unwrap_or(page);
         html::with_link(&page, &format!("../{PAGE}"), "the run before it was shrunk")
     })
 }
@@ -379,6 +391,10 @@ fn notes(out: &mut dyn Write, node: NodeId, run: &Run<'_>) -> io::Result<()> {
 /// If a file is missing, malformed, or of another version.
 pub fn read(folder: &Path) -> Result<SavedRun, FolderError> {
     let mut saved = read_without_messages(folder)?;
+    if folder.join(LISTINGS).exists() {
+        saved.execution.facts.listings =
+            lines(&folder.join(LISTINGS))?.collect::<Result<_, _>>()?;
+    }
     if let Some(messages) = messages(folder)? {
         let left_out = messages.left_out;
         let sent = messages.collect::<Result<_, _>>()?;
@@ -601,10 +617,13 @@ mod tests {
         let small = folder.path().join(SHRUNK);
         let shrunk = &sample::campaign().shrunk[0];
         write(folder.path(), &testing::stale_read().run()).unwrap();
-        assert!(link_shrunk(folder.path(), SHRUNK, shrunk).is_err(), "there is none");
+        assert!(link_shrunk(folder.path(), SHRUNK, shrunk, None).is_err(), "there is none");
         write(&small, &testing::stale_read().run()).unwrap();
-        link_shrunk(folder.path(), SHRUNK, shrunk).unwrap();
+        link_shrunk(folder.path(), SHRUNK, shrunk, Some("Lost `<b>`")).unwrap();
         let page = fs::read_to_string(small.join(PAGE)).unwrap();
+        assert!(
+            page.contains("-->Lost <code>&lt;b&gt;</code><!--") && !page.contains("-->Stale read")
+        );
         assert_eq!(
             page.matches(&format!("run {}, shrunk", shrunk.seed)).count(),
             2,

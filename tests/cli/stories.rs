@@ -1,6 +1,6 @@
 //! The story of a failure, as `chaos logs --story` prints it and as the JSON of a campaign has it.
 
-use crate::cli_support::{Home, names, repository};
+use crate::cli_support::{Home, names, repository, says};
 use std::fs;
 use std::path::PathBuf;
 
@@ -71,6 +71,59 @@ fn a_run_of_the_first_release_has_a_story() {
     {
         rest = rest.split_once(row).unwrap_or_else(|| panic!("{row}: {story}")).1;
     }
+}
+
+/// The first example of the README. Its counterexample ends with the stale read, so only the whole run shows that the
+/// write was not lost.
+#[test(slow)]
+fn the_terminal_and_the_report_of_a_counterexample_have_one_title_and_one_count() {
+    let home = Home::new();
+    let run = "run raft-kv-partitions --mutant deposed-leader-read --sim --seed 224 -n 1";
+    let ended = home.uncached(run, &[]).code(1);
+    let title = ended.out.lines().find(|line| line.contains("Stale read")).unwrap().trim();
+    let page = home.read(saved(&home).join("shrunk/report.html"));
+    assert!(page.contains(&format!("-->{title}<!--")), "{title}");
+    // The campaign's shrinking has a time limit, which a busy machine may reach.
+    let shrunk = saved(&home).join("shrunk");
+    let minimal =
+        home.chaos(&["shrink", shrunk.to_str().unwrap(), "--sim", "--time", "30m"]).code(1);
+    says(&minimal, "shrunk to 2 operations and 1 fault, 2 clients");
+}
+
+/// It prints a banner, and its recovery removes its log.
+const FORGETFUL: &str = r#"
+const fs = require('node:fs');
+const log = `${process.env.CHAOS_DATA}/wal`;
+for (let line = 0; line < 30; line++) console.log(`banner ${'abcdefghijklmnopqrstuvwxyzABCD'[line].repeat(5)}`);
+const isRestart = fs.existsSync(log);
+if (isRestart) fs.renameSync(log, `${log}.bad`);
+else fs.writeFileSync(log, 'abc');
+console.log(isRestart ? 'skipping the old log' : 'a new log');
+const values = new Map();
+require('node:net').createServer((socket) => {
+  require('node:readline').createInterface({ input: socket }).on('error', () => {}).on('line', (line) => {
+    const [command, key, value] = line.split(' ');
+    if (command === 'SET') values.set(key, value);
+    socket.write(`${command === 'SET' ? 'OK' : values.get(key) ?? 'none'}\n`);
+  });
+}).listen(process.env.CHAOS_PORT);
+"#;
+
+#[test(slow, needs(Namespaces, Program("node")))]
+fn a_restart_shows_the_files_of_a_real_program_but_not_its_banner() {
+    let home = Home::with(
+        "target:\n  run: node server.cjs\n  client: { tcp: { get: 'GET ${key}', put: 'SET ${key} ${value}' }, missing: none }\n\
+         nodes: 1\nsteps: [{ inject: { fault: { kill: {} }, nodes: [n1], as: crash } }, { end: crash }]",
+    );
+    home.write("server.cjs", FORGETFUL);
+    home.uncached("run w.yaml -n 1 --seed 1 --no-shrink", &[]).code(1);
+    let story = story(&home, &saved(&home));
+    for text in
+        ["on its disk: wal (3 B)", "skipping the old log", "gone at the end of the run: wal"]
+    {
+        assert!(story.contains(text), "{text}: {story}");
+    }
+    assert!(story.matches("banner").count() <= 9, "{story}");
 }
 
 /// It hangs at its second start.

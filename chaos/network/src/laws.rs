@@ -175,6 +175,16 @@ proptest! {
 }
 
 #[test]
+fn a_message_that_a_later_fault_drops_was_not_duplicated() {
+    let mut links = Links::new(3, LinkParams::default(), 1);
+    links.degrade(0, A, B, LinkParams { duplicate: ALWAYS, ..LinkParams::default() });
+    fates(&mut links, A, B, 2);
+    links.cut(1, A, B);
+    fates(&mut links, A, B, 5);
+    assert_eq!((links.effect(0).duplicated, links.totals().duplicated), (2, 2));
+}
+
+#[test]
 fn a_perfect_link_delivers_now() {
     let mut links = Links::new(3, LinkParams::default(), 1);
     let now = Nanos::from_secs(1);

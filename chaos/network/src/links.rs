@@ -340,14 +340,24 @@ fn pass(rules: &mut [Rule], moment: Nanos, effects: &mut [Effect]) -> Result<Pas
 fn pass_each(rules: &mut [Rule], moment: Nanos, effects: &mut [Effect]) -> Result<Passage, Cause> {
     let mut whole = Passage::default();
     let ordered = rules.iter().any(Rule::is_ordered);
+    let mut disordered = Vec::new();
     for rule in rules {
         let passage = rule.draw(moment);
         let passage = if ordered { passage.map(Passage::in_order) } else { passage };
         if let Cause::Fault(fault) = rule.cause {
             let dropped = Effect { dropped: 1, ..Effect::default() };
-            effects[fault] += passage.as_ref().map_or(dropped, Passage::effect);
+            let effect = passage.as_ref().map_or(dropped, Passage::effect);
+            let Effect { duplicated, reordered, .. } = effect;
+            effects[fault] += Effect { duplicated: 0, reordered: 0, ..effect };
+            if duplicated + reordered > 0 {
+                disordered.push((fault, Effect { duplicated, reordered, ..Effect::default() }));
+            }
         }
         whole = whole.then(passage.ok_or(rule.cause)?);
+    }
+    // A message that a later rule drops arrives neither twice nor out of order, and the totals do not count it so.
+    for (fault, effect) in disordered {
+        effects[fault] += effect;
     }
     Ok(whole)
 }

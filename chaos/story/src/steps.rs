@@ -13,7 +13,7 @@ use chaos_node::{Nanos, NodeId, Observation, OperationId, Reply};
 use chaos_plan::facts::capture::{CLOSING, RETRANSMITTED, is_handshake};
 use chaos_plan::facts::log_times;
 use chaos_plan::facts::notes::{BASELINE, EPISODE, LOGGED, Note};
-use chaos_plan::facts::steps::Trigger;
+use chaos_plan::facts::steps::{Listing, Trigger};
 use chaos_property::{OutageKind, Timeline};
 use chaos_text::text::bare;
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -23,6 +23,8 @@ use std::rc::Rc;
 /// The log lines of one step. Further ones begin another.
 const MAX_LINES: usize = 3;
 const MAX_REPLY_DELAY: Nanos = Nanos::from_millis(20);
+/// Between the end of a kill and the start of its victim, which may wait for the starts of other victims.
+const MAX_RESTART_DELAY: Nanos = Nanos::from_millis(500);
 
 pub(crate) fn graph<'a>(run: Run<'a>, violation: &'a Violation) -> Graph<'a> {
     let execution = run.execution;
@@ -259,7 +261,7 @@ fn inferred<'a>(graph: &Graph<'a>) -> Vec<Step<'a>> {
         });
         let step = &mut steps[position];
         match event {
-            Event::Restart => step.kind = Kind::Start,
+            Event::Restart => (step.kind, step.disk) = (Kind::Start, listing(graph, node, time)),
             Event::Arrival(message) => step.received.push(delivery(message)),
             Event::Observed(observation) => step.observed.push(observation),
             Event::Printed(line) => step.printed.push(line),
@@ -268,6 +270,14 @@ fn inferred<'a>(graph: &Graph<'a>) -> Vec<Step<'a>> {
         }
     }
     steps
+}
+
+/// The files that a real node found at the restart that ended an outage at this time.
+fn listing<'a>(graph: &Graph<'a>, node: NodeId, time: Nanos) -> Option<&'a Listing> {
+    let own = graph.run.execution.facts.listings.iter().filter(|record| record.node == node);
+    let distances = own.filter_map(|record| Some((record.restart?.0.abs_diff(time.0), record)));
+    let (distance, record) = distances.min_by_key(|(distance, _)| *distance)?;
+    (distance <= MAX_RESTART_DELAY.0).then_some(&record.listing)
 }
 
 fn served_by(graph: &Graph<'_>, operation: &story::Operation) -> Option<NodeId> {

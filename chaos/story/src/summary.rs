@@ -3,7 +3,7 @@
 use crate::graph::{Graph, Kind, Message};
 use crate::rows::{fit, lanes, styled};
 use crate::words::clipped;
-use crate::{Emphasis, Hidden, Line, Node, Row, RowKind, Source, Status, Style};
+use crate::{Emphasis, Hidden, Line, Node, Row, RowKind, Source, Status, Style, disk};
 use chaos_check::story::Outcome;
 use chaos_check::story::words::{self, at, count, span};
 use chaos_node::NodeId;
@@ -140,6 +140,11 @@ pub(crate) fn nodes(graph: &Graph<'_>) -> Vec<Node> {
         };
         let mut line = fit(own.iter().map(assignment).collect(), 280);
         line.extend(last_line(graph, node));
+        let mut listings = graph.run.execution.facts.listings.iter();
+        let last = listings.find(|record| record.node == node && record.restart.is_none());
+        line.extend(
+            last.and_then(|record| disk::removed(&record.listing, "at the end of the run")),
+        );
         Node {
             name: graph.name(node),
             status: lane.status,

@@ -220,11 +220,17 @@ impl Examiner<'_> {
         let accepted = self.context(&subject.run).accepted;
         let case = Case::check(found.plan, execution, &accepted, &Budget::default());
         shrunk.size = counterexample_size(&case.plan, &case.execution, &case.outcomes);
+        let mut title = None;
         if let Some((_, failure)) = self.goal(subject).find(&case) {
             shrunk.summary.clone_from(&failure.summary);
             shrunk.other_symptom =
                 (!subject.signature.matches(failure)).then(|| failure.title.headline.clone());
             subject.learn(failure, &accepted);
+            // A report shows only the foremost violation.
+            let shown = foremost(&case.outcomes).map(|violation| violation.property);
+            if shrunk.other_symptom.is_none() && failure.property() == shown {
+                title = Some(subject.cause.title.to_string());
+            }
         }
         let execution = TrialWorld::shown(world, &results.emitter()).record_unless(
             &case.plan,
@@ -252,9 +258,10 @@ impl Examiner<'_> {
             self.store().save(&case.plan, &execution, case.outcomes, Some(folder.join(&name)));
         if saved.folder.is_some() {
             (shrunk.folder, shrunk.replay) = (saved.folder, saved.replay);
-            unsaved = link_shrunk(&self.spec.start.out.join(folder), &name, &shrunk)
-                .err()
-                .map(io::Error::from);
+            unsaved =
+                link_shrunk(&self.spec.start.out.join(folder), &name, &shrunk, title.as_deref())
+                    .err()
+                    .map(io::Error::from);
         }
         (shrunk, unsaved)
     }

@@ -18,7 +18,7 @@ mod why;
 pub use campaign::index_page;
 pub(crate) use campaign::running_page;
 pub use run::run_page;
-pub(super) use run::{with_link, with_name, with_place};
+pub(super) use run::{with_link, with_name, with_place, with_title};
 #[cfg(backend)]
 pub(super) use why::with_why;
 

@@ -75,6 +75,14 @@ pub(crate) fn with_name(page: &str, name: &str) -> String {
     [&head, &new, rest].join(NAME)
 }
 
+/// Replaces the title of the failure.
+pub(crate) fn with_title(page: &str, title: &str) -> String {
+    let [head, _, rest] = Vec::from_iter(page.splitn(3, TITLE))[..] else {
+        return page.to_owned();
+    };
+    [head, &with_code(&text::one_line(title)).into_string(), rest].join(TITLE)
+}
+
 /// The page of a run: one self-contained file.
 pub fn run_page(run: &Run<'_>) -> String {
     let mut operations = story::operations(&Timeline::of(run.execution));

@@ -2,6 +2,7 @@
 
 use super::campaign;
 use super::tab::Tab;
+use crate::cli_support::eventually;
 use serde_json::{Value, json};
 
 fn rows(tab: &mut Tab) -> u64 {
@@ -75,8 +76,12 @@ fn a_row_keeps_the_filters_and_takes_the_focus_and_back_returns_to_it() {
         assert_eq!(tab.evaluate("document.querySelector('[data-filter=key]').value"), "k");
         tab.place("#violation");
     }
-    navigate(&mut tab, "history.back()");
-    assert!(is_in_view(&mut tab, "#violation .at a:focus"));
+    tab.place("#explore");
+    tab.evaluate("history.back()");
+    eventually("the row is in view and has the focus", || {
+        tab.evaluate("document.activeElement.matches('#violation a')") == true
+            && is_in_view(&mut tab, "#violation")
+    });
     tab.is_silent();
 }
 

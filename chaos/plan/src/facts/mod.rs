@@ -26,7 +26,7 @@ use crate::facts::log_times::LogTimes;
 use crate::facts::machine_log::MachineLog;
 use crate::facts::notes::{Assertion, Note};
 use crate::facts::probe::Samples;
-use crate::facts::steps::StepRecord;
+use crate::facts::steps::{ListingRecord, StepRecord};
 use crate::facts::work::Work;
 use crate::facts::written::Written;
 use chaos_checker::{Budget, Event};
@@ -59,6 +59,9 @@ pub struct Facts {
     /// The simulator records them together with the messages. A stored run has them in a file of their own.
     #[serde(skip)]
     pub steps: Vec<StepRecord>,
+    /// The files of real nodes. No check reads them, and a stored run has them in a file of their own.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub listings: Vec<ListingRecord>,
 }
 
 /// When and where a fact was recorded.

@@ -1,6 +1,8 @@
-//! The steps of simulated nodes: what triggered each, and what it did. No check reads them; they are for stories.
+//! The steps of simulated nodes: what triggered each, and what it did. Also the files of real nodes. No check reads
+//! either; they are for stories.
 
 use chaos_node::{Nanos, NodeId, OperationId, Reply};
+use chaos_text::secrets::hidden;
 use serde::{Deserialize, Serialize};
 use std::ops::Range;
 
@@ -48,6 +50,22 @@ pub struct Listing {
 
 impl Listing {
     pub const MAX_FILES: usize = 6;
+
+    /// Those of real nodes, whose programs choose the names of the files.
+    pub fn hide_secrets(&mut self, secrets: &[String]) {
+        for name in self.files.iter_mut().map(|(name, _)| name).chain(&mut self.removed) {
+            *name = hidden(name, secrets);
+        }
+    }
+}
+
+/// The files in the directory of a real node.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ListingRecord {
+    pub node: NodeId,
+    /// The time of the restart that found them. None is the end of the run.
+    pub restart: Option<Nanos>,
+    pub listing: Listing,
 }
 
 /// The variable with the names of a node's armed timers.

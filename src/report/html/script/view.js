@@ -60,10 +60,10 @@ const useView = (all) => {
     saveView();
     left = link instanceof HTMLElement ? { link, url: location.href } : null;
   });
-  addEventListener('hashchange', () => {
-    const isBack = history.state !== null && left?.url === location.href;
-    followUrl();
-    if (isBack) left?.link.focus({ preventScroll: true });
+  addEventListener('hashchange', followUrl);
+  // After the same link was followed twice, Back changes no hash.
+  addEventListener('popstate', () => {
+    if (history.state !== null && left?.url === location.href) left.link.focus({ preventScroll: true });
   });
   followUrl();
 };

@@ -43,6 +43,9 @@ pub fn launch(context: &mut Context, node: &mut Node, now: Nanos) -> Result<Nano
     for note in notes.map_err(|error| format!("the disk of {id}: {error}"))? {
         context.note(id, note);
     }
+    if node.starts > 1 {
+        node.disk.list_at_restart(now);
+    }
     start.is_first_boot = is_first_boot(&site, node);
     site.arena.with_links(|links, _| links.power_on(Endpoint::of(id)));
     let launched = context.launcher.launch(&site, start);

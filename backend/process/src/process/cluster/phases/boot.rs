@@ -261,6 +261,10 @@ pub fn settle(cluster: &Cluster) -> Result<(), String> {
         let settled =
             node.disk.settle(cluster.context.site.spec.seed, node.leaders().first().copied());
         settled.map_err(|error| format!("cannot sync the disks of nodes: {error}"))?;
+        if !cluster.context.site.spec.target.is_test() {
+            // Later listings are compared with this one.
+            node.disk.list(cluster.now());
+        }
     }
     Ok(())
 }

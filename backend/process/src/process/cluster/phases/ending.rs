@@ -161,6 +161,12 @@ pub fn finish(
         execution.trouble = cluster.context.launcher.software().doubt(&execution);
     }
     let secrets = cluster.context.launcher.secrets(&cluster.context.site);
+    for node in (1..=plan.nodes).map(NodeId).filter(|_| !plan.target.is_test()) {
+        for mut record in cluster.nodes[node].disk.take_listings(node, end) {
+            record.listing.hide_secrets(&secrets);
+            execution.facts.listings.push(record);
+        }
+    }
     chaos_plan::facts::hide_secrets(&mut execution, plan, &secrets);
     for (node, times) in (1..).map(NodeId).zip(log_times) {
         times.add_to(&mut execution, node);

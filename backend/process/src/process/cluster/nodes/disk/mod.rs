@@ -5,6 +5,7 @@
 //!
 //! Most programs exit when a sync fails. That is no crash: such a node starts again when the disk works.
 
+mod inventory;
 mod power;
 mod state;
 mod syncs;
@@ -16,14 +17,17 @@ use crate::process::launcher::{Launcher, Site, Start};
 use crate::process::volumes::Settings;
 use crate::process::{Sizes, Syncs, Volume, share_mounts};
 use chaos_node::{Nanos, NodeId, Observation, Rng};
-use chaos_plan::faults::disk::DiskTrouble::{self, BitFlip, Full, Unreadable};
+use chaos_plan::facts::steps::{Listing, ListingRecord};
+use chaos_plan::faults::disk::DiskTrouble::{self, BitFlip, Broken, Full, Unreadable};
 use chaos_plan::faults::power_cut::Files;
 use chaos_plan::faults::{Limits, Trouble};
 use chaos_plan::plan::{ClusterSpec, Disks};
 use chaos_run::world::troubles::Harm;
 use chaos_system::Place;
+use inventory::Inventory;
 use power::Cuts;
 use state::{Shared, State};
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io;
@@ -45,6 +49,9 @@ pub struct Disk {
     /// Its files, if it may lose power or fill up.
     volume: Option<Volume>,
     pub cuts: Cuts,
+    inventory: RefCell<Inventory>,
+    /// Those of its restarts.
+    listings: Vec<(Nanos, Listing)>,
 }
 
 impl Disk {
@@ -68,7 +75,7 @@ impl Disk {
                 latest: intercepts_syncs(&site.spec).then_some(NO_FAULT),
                 ..State::default()
             };
-            Ok(Disk { faults, volume, cuts: Cuts::default() })
+            Ok(Disk { faults, volume, ..Disk::default() })
         };
         site.spec.node_ids().map(disk).collect()
     }
@@ -112,6 +119,31 @@ impl Disk {
             state.harm.entry(fault).or_default().bits += u64::from(flipped);
         }
         Ok(loss.map(|loss| self.cuts.recovered(loss)).unwrap_or_default())
+    }
+
+    /// Lists the node's files. It does not touch a disk that fails, because the error would count as the node's.
+    pub fn list(&self, now: Nanos) -> Option<Listing> {
+        let state = self.faults.lock();
+        let is_off = self.cuts.losses.last().is_some_and(|(_, loss)| loss.is_none());
+        let fails = matches!(state.troubles.disk(), Some((_, Broken | Unreadable)));
+        // The folder of a container has layers, whose paths the node does not see.
+        if is_off || fails || state.holds_all {
+            return None;
+        }
+        self.inventory.borrow_mut().update(&state.folder, now)
+    }
+
+    pub fn list_at_restart(&mut self, now: Nanos) {
+        let listing = self.list(now);
+        self.listings.extend(listing.map(|listing| (now, listing)));
+    }
+
+    /// The listings of all restarts, and one of the end of the run if files were removed since.
+    pub fn take_listings(&mut self, node: NodeId, end: Nanos) -> Vec<ListingRecord> {
+        let last = self.list(end).filter(|listing| !listing.removed.is_empty());
+        let restarts = self.listings.drain(..).map(|(time, listing)| (Some(time), listing));
+        let all = restarts.chain(last.map(|listing| (None, listing)));
+        all.map(|(restart, listing)| ListingRecord { node, restart, listing }).collect()
     }
 
     pub fn has_volume(&self) -> bool {
