@@ -147,6 +147,18 @@ impl Observer {
         Some(Observation::Note { topic: CLAIM_DOUBTED.to_owned(), text })
     }
 
+    /// Ends the doubt about a leader, unless another node has been elected in its place. Returns the note, if that is news.
+    pub fn restore_claim(&mut self, node: NodeId) -> Option<Observation> {
+        let has_rival =
+            self.beliefs.keys().any(|other| *other != node && self.leads_by_log(*other));
+        if has_rival || !std::mem::take(&mut self.beliefs.get_mut(&node)?.is_doubted) {
+            return None;
+        }
+        let text =
+            "still counts as the leader, because that process exited before any fault".to_owned();
+        Some(Observation::Note { topic: CLAIM_SETTLED.to_owned(), text })
+    }
+
     /// Whether several of these nodes seem to lead, but at most one certainly does.
     pub fn is_in_doubt(&self, live: &[NodeId]) -> bool {
         let leaders = live.iter().filter(|node| self.leads_by_log(**node));

@@ -41,6 +41,7 @@ impl Faults {
         decided: Nanos,
     ) -> Result<Restart, String> {
         let site = context.site.clone();
+        nodes.prepare_for_fault(context);
         self.lasting.extend(lasts_until_lifted(order));
         match order {
             Order::Arm { fault } => super::points::arm(context, fault, &faults[fault])?,

@@ -8,22 +8,35 @@ use crate::process::NodeProcess;
 use crate::process::cluster::context::Context;
 use crate::process::stat::is_alive;
 
-pub(super) struct Claimants(Vec<i32>);
+pub(super) struct Claimants {
+    /// Without the processes that chaos has started, whose exit is that of the node.
+    pids: Vec<i32>,
+    /// Whether one of those may have printed the line too.
+    includes_own: bool,
+}
 
 impl Claimants {
-    /// Without the processes that chaos has started, whose exit is that of the node.
     pub(super) fn of(node: &Node, context: &mut Context) -> Claimants {
         let (all, own) = (node.processes.iter().flat_map(NodeProcess::processes), node.leaders());
-        let pids = Vec::from_iter(all.filter(|pid| !own.contains(pid) && may_have_written(*pid)));
+        let mut writers = Vec::from_iter(all.filter(|pid| may_have_written(*pid)));
+        // A child that nobody has reaped may have exited long before the election.
+        if writers.iter().any(|pid| is_alive(*pid)) {
+            writers.retain(|pid| is_alive(*pid));
+        }
+        let (own, pids): (Vec<_>, Vec<_>) = writers.into_iter().partition(|pid| own.contains(pid));
         pids.iter().for_each(|pid| context.watch_exit(*pid));
-        Claimants(pids)
+        Claimants { pids, includes_own: !own.is_empty() }
     }
 
     /// Whether one has exited since the last call.
     pub(super) fn has_lost_one(&mut self) -> bool {
-        let before = self.0.len();
-        self.0.retain(|pid| is_alive(*pid));
-        self.0.len() < before
+        let before = self.pids.len();
+        self.pids.retain(|pid| is_alive(*pid));
+        self.pids.len() < before
+    }
+
+    pub(super) fn has_survivor(&self) -> bool {
+        self.includes_own || !self.pids.is_empty()
     }
 }
 

@@ -24,6 +24,7 @@ pub struct Election {
     pub last_status: Option<String>,
     /// For each node that leads by its log alone.
     pub(super) claims: BTreeMap<NodeId, Claimants>,
+    pub(super) has_seen_fault: bool,
     /// Between two polls of a node.
     interval: Rc<Cell<Duration>>,
     /// A task ends when it is replaced.
@@ -43,6 +44,7 @@ impl Election {
             ),
             last_status: None,
             claims: BTreeMap::new(),
+            has_seen_fault: false,
             interval: Rc::new(INTERVAL.into()),
             polls: BTreeMap::new(),
         })

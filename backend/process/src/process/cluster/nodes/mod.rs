@@ -238,6 +238,22 @@ impl Nodes {
         }
     }
 
+    /// A leader has no reason to exit before the first fault, but the workers of a server that forks do. So those exits
+    /// cast no doubt on a sole leader, as long as a process is left that may have logged its election.
+    pub(super) fn prepare_for_fault(&mut self, context: &mut Context) {
+        if self.election.as_ref().is_none_or(|election| election.has_seen_fault) {
+            return;
+        }
+        self.check_claims(context);
+        let Some(election) = &mut self.election else { return };
+        election.has_seen_fault = true;
+        for (node, _) in election.claims.iter().filter(|(_, claimants)| claimants.has_survivor()) {
+            if let Some(note) = election.observer.restore_claim(*node) {
+                context.note(*node, note);
+            }
+        }
+    }
+
     /// Counts bytes of observations towards the limits.
     pub(super) fn charge(&mut self, node: NodeId, bytes: usize) {
         self[node].observed += bytes;
