@@ -180,11 +180,11 @@ impl<'a> Finding<'a> {
 }
 
 impl CampaignEnd {
-    /// New ones first, and the most frequent of those.
+    /// New ones first. Of those, lost writes come first, and then the most frequent.
     pub fn findings(&self) -> Vec<Finding<'_>> {
         let mut all: Vec<_> =
             self.start.workloads.iter().flat_map(|it| self.findings_of(it)).collect();
-        all.sort_by_key(|it| (it.state, Reverse(it.runs)));
+        all.sort_by_key(|it| (it.state, !it.id.loses_write(), Reverse(it.runs)));
         all
     }
 

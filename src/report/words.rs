@@ -197,8 +197,8 @@ pub(super) fn reliability(shrunk: &ShrunkRun) -> Option<String> {
 
 /// What a failed control means.
 pub(super) fn control(control: &Control) -> String {
-    if control.diagnosis.cause == Cause::Exhausted {
-        return format!("One client without faults violates it too: {}.", Cause::Exhausted);
+    if let cause @ (Cause::Exhausted | Cause::Hangs) = &control.diagnosis.cause {
+        return format!("One client without faults violates it too: {cause}.");
     }
     format!(
         "One client without faults violates it too, so the workload probably misdescribes the server. Likely cause: {}.",

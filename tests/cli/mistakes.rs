@@ -22,6 +22,22 @@ const WORKLOADS: &[(&str, &str)] = &[
    |           ^",
     ),
     (
+        "target: { run: ./store, client: ./client, api: set }\nchecks: [record-append]\n",
+        "`record-append` cannot be checked: only a protocol in Rust can have it. Remove it, or choose another in `chaos help properties`
+  --> w.yaml:2:10
+   |
+ 2 | checks: [record-append]
+   |          ^",
+    ),
+    (
+        "target: { run: ./store, client: ./client, api: set }\nchecks: [offsets]\n",
+        "`offsets` cannot be checked: it is checked only with the `api` `kafka`, and this target has `set`. Remove it, or choose another in `chaos help properties`
+  --> w.yaml:2:10
+   |
+ 2 | checks: [offsets]
+   |          ^",
+    ),
+    (
         "target: raft\nrate: 5\n",
         "expected a rate such as 50/s or 600/m, found `5`
   --> w.yaml:2:7

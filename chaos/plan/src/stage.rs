@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 pub enum Stage {
     /// It precedes the faults, and is recorded only if a node exits during it.
     Boot,
-    /// The final reads, and those of the drill. Its samples are the last responses of nodes, if any was a refusal.
+    /// The final reads, and those of the drill. Its samples are the last responses of nodes, if any refused or was silent.
     Reads,
     /// The final reads again, until they show all writes.
     Convergence,

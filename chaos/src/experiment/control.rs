@@ -28,5 +28,5 @@ pub async fn description(lab: Lab, run: Case) -> Option<Diagnosis> {
     }
     calm.find(&Signature::Kind(violation.kind()))?;
     (first_loss(&calm) == first_loss(&run))
-        .then(|| Diagnosis { cause: Cause::Exhausted, exchanges: Vec::new() })
+        .then(|| Diagnosis { cause: Cause::of_outage(&calm.execution), exchanges: Vec::new() })
 }

@@ -68,7 +68,7 @@ impl TrialResult {
             TrialResult::Passed
         } else if new.clone().any(|failure| signature.is_sibling(failure)) {
             TrialResult::Sibling
-        } else if new.any(|failure| failure.property() == signature.property()) {
+        } else if new.any(|failure| signature.may_have_become(failure)) {
             TrialResult::OtherFailure
         } else if is_down
             || has_skipped_rounds

@@ -3,6 +3,7 @@
 use super::Workload;
 use super::defaults::LONGEST_LEASE;
 use super::file::File;
+use chaos_check::check::Requirement;
 use chaos_check::finding::Id;
 use chaos_node::behaviour::RENEW;
 use chaos_node::{Nanos, Profile};
@@ -18,11 +19,17 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(super) fn properties(
     document: Document<'_>,
     file: &File,
+    (target, subject): (&TargetPlan, &Subject),
     profile: &Profile,
-    target: &TargetPlan,
 ) -> Result<Vec<Property>, Diagnostic> {
+    let possible = |Spanned { value, place }: &Spanned<Property>| {
+        why_impossible(*value, target, subject)
+            .map_or(Ok(*value), |message| Err(document.mistake(*place, message)))
+    };
+    let named: Option<Vec<Property>> =
+        file.checks.as_ref().map(|all| all.iter().map(possible).collect()).transpose()?;
     let script = file.steps.is_some().then_some(Property::SCRIPT);
-    let mut checks = file.checks.clone().unwrap_or_else(|| {
+    let mut checks = named.unwrap_or_else(|| {
         let own = of_profile(file, profile, target).into_iter();
         let own = own.filter(|it| target.program.is_none() || !Property::OF_PROMISES.contains(it));
         let promises = target.server.as_ref().is_some_and(|server| !server.promises.is_empty());
@@ -46,6 +53,21 @@ pub(super) fn properties(
         checks.extend(Some(implied).filter(|it| !checks.contains(it)));
     }
     weaken(document, file.consistency.as_ref(), checks)
+}
+
+/// The error for a property that no run of this target could decide.
+fn why_impossible(property: Property, target: &TargetPlan, subject: &Subject) -> Option<String> {
+    let api = subject.system()?.profile().name;
+    let reason = match Requirement::of(property) {
+        Requirement::Protocol => "only a protocol in Rust can have it".to_owned(),
+        needed @ Requirement::Api(names) if target.server.is_some() && !names.contains(&api) => {
+            format!("it is checked only {}, and this target has `{api}`", needed.for_programs())
+        }
+        Requirement::Api(_) | Requirement::None => return None,
+    };
+    Some(format!(
+        "`{property}` cannot be checked: {reason}. Remove it, or choose another in `chaos help properties`"
+    ))
 }
 
 fn of_profile(file: &File, profile: &Profile, target: &TargetPlan) -> Vec<Property> {

@@ -136,7 +136,7 @@ pub(super) struct File {
     pub(super) consistency: Option<Spanned<OneOf<String>>>,
     /// The properties to check. The default depends on the target.
     #[schemars(with = "Option<Vec<PropertySchema>>")]
-    pub(super) checks: Option<Vec<Property>>,
+    pub(super) checks: Option<Vec<Spanned<Property>>>,
     /// Whether a logged crash, such as a panic of one thread, violates `no-crash` although the node keeps running: true
     /// by default. `{ allow: [REGEX] }` ignores crashes and logged errors whose message or stack trace matches.
     pub(super) logged_crashes: Option<Spanned<LoggedCrashes>>,

@@ -92,7 +92,7 @@ impl Loader<'_> {
     ) -> Result<Workload, Diagnostic> {
         let (document, profile, scripted) = (self.document, profile(&subject), raw.steps.is_some());
         let mut duration = self.duration(raw.duration.clone(), scripted)?;
-        let checks = checks::properties(self.document, &raw, &profile, &target)?;
+        let checks = checks::properties(self.document, &raw, (&target, &subject), &profile)?;
         let implied_faults = implied_faults(&raw, &target, nodes);
         let (faults, script) = self.faults(&mut raw, (&target, &subject), nodes, duration)?;
         if scripted && raw.duration.is_none() {
@@ -150,7 +150,7 @@ impl Loader<'_> {
             extends_defaults: recovery.extends_defaults,
             startup: recovery.startup,
             is_external: subject.system().is_some(),
-            requested: raw.checks.unwrap_or_default(),
+            requested: raw.checks.into_iter().flatten().map(|check| check.value).collect(),
             settle: raw
                 .settle
                 .map_or(default_settle(read, &checks, recovery.usual), |Time(nanos)| nanos),

@@ -11,7 +11,7 @@ use super::say::say;
 use crate::campaign::remote;
 use crate::report;
 use chaos::check::Property;
-use chaos::check::PropertyExt;
+use chaos::check::{PropertyExt, Requirement};
 use chaos::diagnostic::{CODES, Code, Severity};
 use chaos::workload;
 use clap::{Command, CommandFactory};
@@ -33,13 +33,17 @@ pub(super) fn schema(args: &SchemaArgs) -> Result<ExitCode, Failure> {
 /// `docs/reference/PROPERTIES.md`
 fn properties() -> String {
     let row = |property: &Property| {
-        format!("| `{property}` | {} | {} |\n", property.demands(), property.source())
+        let (demands, source) = (property.demands(), property.source());
+        let programs = Requirement::of(*property).for_programs();
+        format!("| `{property}` | {demands} | {programs} | {source} |\n")
     };
     let rows: String = Property::all().iter().map(row).collect();
     format!(
         "# Properties\n\nA workload lists its properties in `checks`. Limits such as `settle` are also \
          [keys of the workload](REFERENCE.md#keys).\nA Rust protocol can [add properties](../guides/YOUR_PROTOCOL.md#checks). `chaos schema properties` prints this \
-         page.\n\n| property | demands | source |\n| --- | --- | --- |\n{rows}"
+         page.\n\nThe column \"your program\" says whether [a server of your own](SERVERS.md) can have the property. If it cannot, chaos \
+         rejects the workload.\nA property is unknown if the workload does not describe its evidence, such as [elections](SERVERS.md#elections).\n\n\
+         | property | demands | your program | source |\n| --- | --- | --- | --- |\n{rows}"
     )
 }
 

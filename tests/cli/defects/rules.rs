@@ -21,6 +21,10 @@ fn one_success_among_failures_is_no_recovery() {
 fn a_redirect_does_not_excuse_a_silent_leader() {
     let ended = register("leads hangs", "nodes: 3\nkeys: 1\nfaults: []", "").code(1);
     says(&ended, "recovery/did-not-serve");
+    says(&ended, "n1 stopped responding");
+    for wrong in ["last fault", "not the leader", "quota"] {
+        assert!(!ended.words().contains(wrong), "{ended}");
+    }
 }
 
 #[test(slow, needs(Kernel, Python))]

@@ -2,6 +2,7 @@
 
 use super::allowed_loss;
 use super::timeliness::{self, TimeLimit};
+use crate::properties::flaws::{LOST_WRITE, worst};
 use crate::properties::measure::Measure;
 use crate::properties::{
     agreement, assertions, availability, confirmation, consistency, efficiency, election_safety,
@@ -36,6 +37,7 @@ pub enum Trait {
 }
 
 type Evaluate = fn(&Plan, &RecordedRun<'_>) -> Verdict;
+type EachFlaw = fn(&Plan, &RecordedRun<'_>) -> Vec<Verdict>;
 
 #[derive(Clone, Copy)]
 pub(crate) struct Check {
@@ -49,6 +51,8 @@ pub(crate) struct Check {
     timed_flaws: &'static [&'static str],
     /// Replaces the check of the definition, which gets neither the plan nor the facts.
     evaluate: Option<Evaluate>,
+    /// Replaces both, for a property that reports [each of its flaws](crate::properties::flaws).
+    pub each_flaw: Option<EachFlaw>,
 }
 
 /// In the order of [their names](chaos_plan::property::GENERAL).
@@ -107,19 +111,21 @@ const GENERAL: &[Check] = &[
     Check::new(&same_set::PROPERTY, Measure::Operations)
         .is(&[Trait::ComparesData, Trait::OfEachNode])
         .awaited(Stage::Convergence, TimeLimit::Settle)
-        .only(&["lost-value", "missing-value"]),
+        .only(&same_set::LOSSES)
+        .by_flaw(|_, run| same_set::verdicts(run)),
     Check::new(&same_sum::PROPERTY, Measure::Operations)
         .is(&[Trait::ComparesData, Trait::OfEachNode])
-        .awaited(Stage::Convergence, TimeLimit::Settle),
+        .awaited(Stage::Convergence, TimeLimit::Settle)
+        .by_flaw(|_, run| same_sum::verdicts(run)),
     Check::new(&offsets::PROPERTY, Measure::Operations)
         .awaited(Stage::Convergence, TimeLimit::Settle)
-        .only(&["lost-message", "missing-message"])
-        .by(|plan, run| offsets::check(run, plan.target.keeps_poll_position())),
+        .only(&offsets::LOSSES)
+        .by_flaw(|plan, run| offsets::verdicts(run, plan.target.keeps_poll_position())),
     Check::new(&efficiency::PROPERTY, Measure::Operations).is(&[Trait::LimitsRate]),
     Check::new(&queue::DELIVERY, Measure::Operations)
         .awaited(Stage::Drain, TimeLimit::Recovery)
         .only(&["message-lost", "not-delivered-again"])
-        .by(|_, run| queue::delivery(run)),
+        .by_flaw(|_, run| queue::delivery(run)),
     Check::new(&queue::ONCE, Measure::Operations).by(|plan, run| match plan.allowed_loss {
         Some(AllowedLoss::Messages) => queue::at_most_once(run),
         _ => (queue::ONCE.check)(run),
@@ -141,11 +147,11 @@ const GENERAL: &[Check] = &[
         .by(|_, run| assertions::check(run.execution)),
     Check::new(&test_commands::PROPERTY, Measure::Commands)
         .by(|plan, run| test_commands::check(plan.focus.as_deref(), run)),
-    Check::new(&refusals::PROPERTY, Measure::Operations).by(|plan, run| {
+    Check::new(&refusals::PROPERTY, Measure::Operations).by_flaw(|plan, run| {
         if plan.refusals.is_empty() {
-            return (refusals::PROPERTY.check)(run);
+            return vec![(refusals::PROPERTY.check)(run)];
         }
-        refusals::check(&plan.refusals, run)
+        refusals::verdicts(&plan.refusals, run)
     }),
     Check::new(&confirmation::PROPERTY, Measure::Submissions)
         .awaited(Stage::Drain, TimeLimit::Recovery)
@@ -153,7 +159,9 @@ const GENERAL: &[Check] = &[
         .by(|_, run| confirmation::check(run)),
     Check::new(&consistency::EVENTUAL, Measure::Operations)
         .is(&[Trait::ComparesData])
-        .awaited(Stage::Convergence, TimeLimit::Settle),
+        .awaited(Stage::Convergence, TimeLimit::Settle)
+        .only(&[LOST_WRITE, "stale-or-lost-value", "impossible-result", "wrong-refusal"])
+        .by_flaw(|_, run| consistency::eventual(run)),
     Check::new(&consistency::READ_YOUR_WRITES, Measure::Operations).is(&[Trait::ComparesData]),
     Check::new(&consistency::MONOTONIC_READS, Measure::Operations).is(&[Trait::ComparesData]),
     Check::new(&suite::PROPERTY, Measure::Tests)
@@ -183,6 +191,7 @@ impl Check {
             limit: None,
             timed_flaws: &[],
             evaluate: None,
+            each_flaw: None,
         }
     }
 
@@ -206,6 +215,10 @@ impl Check {
         Check { evaluate: Some(evaluate), ..self }
     }
 
+    const fn by_flaw(self, each_flaw: EachFlaw) -> Check {
+        Check { each_flaw: Some(each_flaw), ..self }
+    }
+
     pub(crate) fn of(property: Property) -> Check {
         match property.0 {
             Origin::General(index) => GENERAL[index],
@@ -226,11 +239,21 @@ impl Check {
 pub(crate) fn evaluate(property: Property, plan: &Plan, run: &RecordedRun<'_>) -> Verdict {
     let check = Check::of(property);
     match check.evaluate {
+        _ if let Some(each_flaw) = check.each_flaw => worst(each_flaw(plan, run)),
         Some(evaluate) => evaluate(plan, run),
         None if property.is_general() => (check.definition.check)(run),
         None => {
             (check.definition.check)(&Run { execution: &compat::to_public(run.execution), ..**run })
         }
+    }
+}
+
+/// Like [`evaluate`], with a verdict for each flaw that the property reports. The worst is first, and there is at least one.
+pub(crate) fn evaluate_all(property: Property, plan: &Plan, run: &RecordedRun<'_>) -> Vec<Verdict> {
+    match Check::of(property).each_flaw.map(|each_flaw| each_flaw(plan, run)) {
+        None => vec![evaluate(property, plan, run)],
+        Some(all) if all.is_empty() => vec![Verdict::Valid],
+        Some(all) => all,
     }
 }
 

@@ -2,6 +2,7 @@
 //!
 //! Few servers fail that. If one does, its workload more likely describes it wrongly, and the history says how.
 
+use crate::properties::recovery::{last_responses, unresponsive};
 use chaos_checker::Value;
 use chaos_network::LinkParams;
 use chaos_node::Nanos;
@@ -94,7 +95,18 @@ pub enum Cause {
     DefaultValue(Value),
     /// It stops serving under load alone.
     Exhausted,
+    /// A node stops responding under load alone.
+    Hangs,
     Unclear,
+}
+
+impl Cause {
+    /// That of a control which did not serve in the end.
+    pub fn of_outage(execution: &Recorded) -> Cause {
+        let is_silent = !unresponsive(&last_responses(execution)).is_empty();
+        let has_crashed = execution.nodes.iter().any(|node| node.crashed.is_some());
+        if is_silent && !has_crashed { Cause::Hangs } else { Cause::Exhausted }
+    }
 }
 
 /// Why a control failed.
@@ -188,6 +200,7 @@ impl fmt::Display for Cause {
             Cause::SharedObject => f.write_str("all keys are the same object. Put `${key}` into the requests, or set `keys: 1`"),
             Cause::DefaultValue(value) => write!(f, "the server returns the default value {value} instead of none. Check `value` and `missing`"),
             Cause::Exhausted => f.write_str("the load alone uses something up, such as a quota, a session or a pool that leaks"),
+            Cause::Hangs => f.write_str("a node hangs under the load alone, so look for a deadlock or a call without a timeout"),
             Cause::Unclear => f.write_str("the write and the read name different objects, or the server applies writes later"),
         }
     }

@@ -13,6 +13,7 @@ mod noticed;
 mod posix_only;
 mod reactions;
 mod recoveries;
+mod requirement;
 mod so_far;
 pub(crate) mod timeliness;
 
@@ -24,6 +25,7 @@ pub use chaos_plan::diagnostic::Recovery;
 pub use chaos_property::{Evidence, Fact};
 pub use checks::Trait;
 pub(crate) use checks::evaluate;
+use checks::evaluate_all;
 pub use costs::{Costs, Span};
 pub use diagnostics::diagnostics;
 pub use kind::ViolationKind;
@@ -33,6 +35,7 @@ pub use noticed::noticed;
 pub use reactions::absent;
 pub use reactions::{Reactions, missed_reaction};
 pub use recoveries::{overtime_to_show, recoveries};
+pub use requirement::Requirement;
 pub use so_far::{final_violation, is_final, lacks_writes};
 
 use crate::properties::{assertions, consistency, linearizable};
@@ -77,16 +80,21 @@ impl DerefMut for Violation {
 }
 
 impl Violation {
-    /// When it began. Two holders overlap before the last fact, which only shows that the first one went on.
+    /// When it began.
     pub fn onset(&self) -> Option<Nanos> {
-        match &self.facts[..] {
-            [.., second, _] if self.property.has(Trait::ForbidsOverlap) => Some(second.time),
-            _ => self.time,
-        }
+        onset(self.property, self)
     }
 
     pub fn kind(&self) -> ViolationKind {
         ViolationKind::new(self.property.name(), &self.flaw)
+    }
+}
+
+/// Two holders overlap before the last fact, which only shows that the first one went on.
+fn onset(property: Property, evidence: &Evidence) -> Option<Nanos> {
+    match &evidence.facts[..] {
+        [.., second, _] if property.has(Trait::ForbidsOverlap) => Some(second.time),
+        _ => evidence.time,
     }
 }
 
@@ -179,6 +187,31 @@ pub fn check_timeline(
     plan.checks.iter().filter(applies).map(outcome).collect()
 }
 
+/// Whether a property reports [each of its flaws](crate::properties::flaws), and not only its first violation.
+pub(crate) fn has_several_flaws(property: Property) -> bool {
+    Check::of(property).each_flaw.is_some()
+}
+
+/// One violation of each flaw, the worst first. The result is empty for a property that reports only its first.
+pub(crate) fn each_flaw(property: Property, plan: &Plan, execution: &Recorded) -> Vec<Violation> {
+    if !has_several_flaws(property) {
+        return Vec::new();
+    }
+    let execution = &*allowed_loss::messages::apply(plan, property, execution);
+    let timeline = match property == Property::REFUSALS {
+        true => Timeline::of(execution),
+        false => plan.api_timeline(execution),
+    };
+    let (terms, budget) = (timeliness::terms(property, plan, execution), Budget::default());
+    let (run, names) =
+        (RecordedRun::new(execution, &timeline, terms, &budget), plan.target.names());
+    let violation = |found| match named(judge_found(property, plan, &run, found), &names) {
+        Verdict::Invalid(violation) => Some(*violation),
+        Verdict::Valid | Verdict::Unknown(_) => None,
+    };
+    evaluate_all(property, plan, &run).into_iter().filter_map(violation).collect()
+}
+
 fn named(mut verdict: Verdict, names: &Names) -> Verdict {
     match &mut verdict {
         Verdict::Valid => {}
@@ -215,11 +248,23 @@ pub fn retold(plan: &Plan, execution: &Execution) -> Option<(Vec<u64>, Retold)> 
     if plan.allowed_loss.is_some() { None } else { linearizable::retold(&plan.terms(), execution) }
 }
 
+/// The worst violation that counts. A run may not have waited long enough to show a loss, and still have a milder flaw.
 fn judge(property: Property, plan: &Plan, run: &RecordedRun<'_>) -> Verdict {
     let found = match plan.target.server.as_ref().and_then(|it| missing_evidence(property, it)) {
-        Some(advice) => chaos_property::Verdict::Unknown(advice.to_owned()),
-        None => evaluate(property, plan, run),
+        Some(advice) => vec![chaos_property::Verdict::Unknown(advice.to_owned())],
+        None => evaluate_all(property, plan, run),
     };
+    let verdicts = found.into_iter().map(|found| judge_found(property, plan, run, found));
+    let worst = verdicts.min_by_key(|verdict| !matches!(verdict, Verdict::Invalid(_)));
+    worst.expect("a property has a verdict")
+}
+
+fn judge_found(
+    property: Property,
+    plan: &Plan,
+    run: &RecordedRun<'_>,
+    found: chaos_property::Verdict,
+) -> Verdict {
     let mut evidence = match timeliness::judge(property, plan, run, found) {
         chaos_property::Verdict::Valid => return Verdict::Valid,
         chaos_property::Verdict::Unknown(reason) => return Verdict::Unknown(reason),

@@ -1,8 +1,7 @@
 //! What is certain while a run still waits for its cluster.
 
-use super::evaluate;
 use super::timeliness::awaited_in;
-use super::{Outcome, Property, PropertyExt, Trait, Violation, check};
+use super::{Outcome, Property, PropertyExt, Trait, Violation, check, each_flaw, evaluate_all};
 use chaos_checker::Budget;
 use chaos_checker::transactions::Level;
 use chaos_node::Nanos;
@@ -24,6 +23,7 @@ pub fn final_violation(plan: &Plan, mut so_far: Recorded) -> Option<Property> {
         Property::CONFIRMATION,
         Property::ELECTION_SAFETY,
         Property::MUTUAL_EXCLUSION,
+        Property::OFFSETS,
         Property::QUEUE_ONCE,
     ];
     let mut plan = plan.clone();
@@ -35,7 +35,10 @@ pub fn final_violation(plan: &Plan, mut so_far: Recorded) -> Option<Property> {
     let outcomes =
         check(&plan, &so_far, &Budget { configurations: CONFIGURATIONS, ..Budget::default() });
     let mut violations = outcomes.iter().filter_map(Outcome::violation);
-    violations.find(|violation| is_final(violation)).map(|violation| violation.property)
+    let has_final_flaw = |worst: &&Violation| {
+        is_final(worst) || each_flaw(worst.property, &plan, &so_far).iter().any(is_final)
+    };
+    violations.find(has_final_flaw).map(|violation| violation.property)
 }
 
 /// Whether no longer wait could have changed it.
@@ -49,10 +52,10 @@ pub fn lacks_writes(plan: &Plan, so_far: &Recorded, round: Nanos) -> bool {
     let budget = Budget { configurations: CONFIGURATIONS, ..Budget::default() };
     let timeline = plan.api_timeline(so_far);
     let run = RecordedRun::new(so_far, &timeline, Terms { settle, ..plan.terms() }, &budget);
-    let mut checks = plan.checks.iter().filter(|check| check.stage() == Some(Stage::Convergence));
-    checks.any(|check| {
-        matches!(evaluate(*check, plan, &run), Verdict::Invalid(evidence) if evidence.time >= Some(round))
-    })
+    let checks = plan.checks.iter().filter(|check| check.stage() == Some(Stage::Convergence));
+    let mut verdicts = checks.flat_map(|check| evaluate_all(*check, plan, &run));
+    verdicts
+        .any(|found| matches!(found, Verdict::Invalid(evidence) if evidence.time >= Some(round)))
 }
 
 #[cfg(test)]

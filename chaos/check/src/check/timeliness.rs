@@ -105,11 +105,11 @@ impl DateJump {
     }
 
     /// Whether the jump may have caused a violation, because data or a session has expired. It cannot have caused what
-    /// was pending before it, or what follows from a cluster that does not serve.
-    fn may_explain(&self, stage: Option<Stage>, evidence: &Evidence) -> bool {
+    /// began or was pending before it, or what follows from a cluster that does not serve.
+    fn may_explain(&self, stage: Option<Stage>, onset: Option<Nanos>) -> bool {
         let is_down = matches!(self.stage, Stage::Reads | Stage::Operations);
         let was_pending = !self.has_helped && stage.is_some_and(|own| is_down || own == self.stage);
-        !was_pending && evidence.time.is_none_or(|time| time > self.time)
+        !was_pending && onset.is_none_or(|time| time > self.time)
     }
 }
 
@@ -185,7 +185,8 @@ fn doubt<'a>(
     } else if check.definition.timed && execution.lost > 0 && !has_waited() {
         Some(Reason::LostFrames(execution.lost))
     } else {
-        DateJump::of(execution)?.may_explain(stage, evidence).then_some(Reason::DateAdvanced)
+        let onset = super::onset(property, evidence);
+        DateJump::of(execution)?.may_explain(stage, onset).then_some(Reason::DateAdvanced)
     }
 }
 

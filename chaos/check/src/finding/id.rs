@@ -5,6 +5,7 @@
 use super::needs::{Class, Need, Needs, strongest};
 use crate::check::Property;
 use crate::check::anomaly::{self, UNCLASSIFIED};
+use crate::properties::flaws;
 use chaos_node::fnv1a;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -38,6 +39,16 @@ impl Id {
 
     pub fn property(&self) -> &str {
         self.symptom.split('/').next().unwrap_or_default()
+    }
+
+    /// Whether an acknowledged write is lost, which is the worst that a store can do.
+    pub fn loses_write(&self) -> bool {
+        self.symptom.split_once('/').is_some_and(|(_, flaw)| flaws::loses_write(flaw))
+    }
+
+    /// Whether only data is lost whose write was never acknowledged.
+    pub(super) fn loses_unacknowledged(&self) -> bool {
+        self.symptom.split_once('/').is_some_and(|(_, flaw)| flaws::loses_unacknowledged(flaw))
     }
 
     /// Whether the history leaves open which anomaly it is.

@@ -60,6 +60,13 @@ impl Signature {
         matches!(self, Signature::Symptom { id, .. } if id.is_sibling_of(&failure.id))
     }
 
+    /// Whether a failure that does not match may be the same bug in a new form. A store that now keeps its acknowledged
+    /// writes is fixed, even if it still loses others.
+    pub fn may_have_become(&self, failure: &Failure) -> bool {
+        let is_loss = matches!(self, Signature::Symptom { id, .. } if id.loses_write());
+        failure.property() == self.property() && !(is_loss && failure.id.loses_unacknowledged())
+    }
+
     /// Whether a failure shows that a fix has not removed this one.
     pub fn recurs_in(&self, failure: &Failure) -> bool {
         self.matches(failure) || (!failure.is_accepted && self.is_sibling(failure))

@@ -80,6 +80,65 @@ fn only_a_single_server_has_certainly_lost_what_it_lacks_after_a_restart() {
     }
 }
 
+/// The symptoms that are neither accepted nor consequences.
+fn open(plan: Plan, execution: Execution, accepted: &[&str]) -> String {
+    let case = case(plan, execution, accepted);
+    let symptoms = case.open().map(|failure| failure.id.symptom());
+    Vec::from_iter(symptoms.filter(|symptom| !accepted.contains(symptom))).join(" ")
+}
+
+/// The add of 1 has an unknown outcome, and that of 2 is acknowledged. A read shows both.
+fn set_ending_with(last_read: &str) -> (Plan, Execution) {
+    let (plan, mut execution) = history("set", &format!("add=1 add=2 read=[1,2] read={last_read}"));
+    execution.history[1].kind = chaos_checker::EventType::Info;
+    execution.history.iter_mut().for_each(|event| event.node = Some("n1".to_owned()));
+    execution.phases.end = Nanos::from_secs(9);
+    let checks = vec![Property::named("same-set").unwrap()];
+    (Plan { checks, settle: Nanos::ZERO, ..plan }, execution)
+}
+
+#[test]
+fn accepting_one_flaw_of_a_property_covers_no_other() {
+    let [write, value, twice] =
+        ["same-set/lost-write", "same-set/lost-value", "same-set/duplicate-value"];
+    for (last_read, accepted, expected) in [
+        ("[2]", &[][..], value),
+        ("[2]", &[value], ""),
+        ("[]", &[], write),
+        ("[]", &[value], write),
+        ("[]", &[write], value),
+        ("[1,1]", &[twice], write),
+        ("[1,1]", &[write], twice),
+    ] {
+        let (plan, execution) = set_ending_with(last_read);
+        assert_eq!(open(plan, execution, accepted), expected, "{last_read} {accepted:?}");
+    }
+}
+
+#[test]
+fn a_lost_write_is_fixed_although_unacknowledged_values_still_vanish() {
+    let first = |last_read| {
+        let (plan, execution) = set_ending_with(last_read);
+        case(plan, execution, &[]).failures.remove(0)
+    };
+    let (serious, mild) = (first("[]"), first("[2]"));
+    assert!(!serious.signature().recurs_in(&mild) && !serious.signature().may_have_become(&mild));
+    assert!(mild.signature().may_have_become(&serious));
+    assert!(serious.signature().may_have_become(&first("[1,2,2]")));
+}
+
+#[test]
+fn an_accepted_stale_read_covers_no_write_that_the_final_read_of_one_node_lacks() {
+    let stale = "linearizable/stale-read";
+    for (last_read, accepted, expected) in
+        [("b", &[][..], stale), ("b", &[stale], "linearizable/unclassified"), ("c", &[stale], "")]
+    {
+        let (plan, execution) =
+            history("kv", &format!("put=a put=b get=a get=b put=c get={last_read}"));
+        assert_eq!(open(Plan { nodes: 3, ..plan }, execution, accepted), expected);
+    }
+}
+
 fn loss(faults: &[(&str, u64)], accepted: &[&str]) -> Failure {
     let (plan, mut execution) = history("kv", "put=a get=null get=null");
     execution.faults =

@@ -42,7 +42,7 @@ impl fmt::Display for Title {
 }
 
 /// The headlines of flaws that do not read well as words.
-const HEADLINES: [(&str, &str); 16] = [
+const HEADLINES: [(&str, &str); 21] = [
     ("never-confirmed", "Acknowledged work is never done"),
     ("confirmed-then-undone", "Confirmed work is lost"),
     ("id-reused", "An id is issued twice"),
@@ -57,6 +57,11 @@ const HEADLINES: [(&str, &str); 16] = [
     ("message-forgotten", "A node forgets what it has promised"),
     ("lost-in-restart", "Log entries are lost"),
     ("overtaken", "Reordered delivery"),
+    ("missing-write", "A node lacks an acknowledged write"),
+    ("lost-value", "An unacknowledged value is read, and then lost"),
+    ("missing-value", "An unacknowledged value reaches only some nodes"),
+    ("lost-message", "An unacknowledged message is read, and then lost"),
+    ("missing-message", "An unacknowledged message reaches only some nodes"),
     ("value-never-written", "Read of a value that was never written"),
     ("stale-or-lost-value", "Stale read or lost write"),
 ];

@@ -1,12 +1,13 @@
-//! The symptoms of a run. A check reports only its first violation, so this adds the others: each crash, anomaly, test,
+//! The symptoms of a run. An outcome has only one violation, so this adds the others: each flaw, crash, anomaly, test,
 //! assertion, invariant and unhealthy service.
 
 use super::needs::service;
 use super::{Id, Title, title};
 use crate::check::PropertyExt;
-use crate::check::{Outcome, Property, Verdict, Violation, check};
-use crate::check::{anomaly, timeliness};
-use crate::properties::{confirmation, no_crash};
+use crate::check::anomaly::{self, Anomaly};
+use crate::check::{Outcome, Property, Verdict, Violation, check, each_flaw, has_several_flaws};
+use crate::check::{timeliness, with_run};
+use crate::properties::{confirmation, no_crash, transfers};
 use chaos_checker::Budget;
 use chaos_node::{LOST_COMMIT, Nanos, NodeId};
 use chaos_plan::crash_reports::{OOM_KILLED, STILL_RUNNING};
@@ -28,8 +29,12 @@ const OUTAGES: [&str; 5] = [
     "majority-did-not-serve",
 ];
 
+const CONSTANT_TOTAL: &str = "constant-total";
+
 pub(super) struct Symptom {
     pub(super) violation: Violation,
+    /// Its place in the order of a run's symptoms. It is the time of the violation, unless a worse symptom must precede it.
+    place: Nanos,
     /// Without needs.
     pub(super) id: Id,
     pub(super) former: Option<Id>,
@@ -59,6 +64,7 @@ impl Symptom {
             false => (id, None),
         };
         Symptom {
+            place: violation.time.unwrap_or(Nanos::MAX),
             violation,
             id,
             former,
@@ -87,7 +93,12 @@ impl Symptom {
     /// Whether a later symptom is a likely consequence. A protocol that has broken its own invariant may do anything,
     /// and a system that is down is unavailable in more than one way.
     pub(super) fn explains(&self, later: &Symptom) -> bool {
-        if [self, later].iter().all(|it| it.violation.property == Property::CONFIRMATION) {
+        let property = self.violation.property;
+        let is_one_finding = has_several_flaws(property)
+            || property == Property::CONFIRMATION
+            || property.name() == CONSTANT_TOTAL
+            || later.id.is_ambiguous();
+        if property == later.violation.property && is_one_finding {
             return true;
         } else if self.violation.property.is_timed() || self.crashed.is_some() {
             return later.is_unavailability() && self.violation.events.is_empty();
@@ -101,12 +112,13 @@ impl Symptom {
     }
 }
 
-/// In order of time, each once.
+/// Each once, in order of time. The flaws of one property are in order of severity.
 pub(super) fn symptoms(plan: &Plan, execution: &Recorded, outcomes: &[Outcome]) -> Vec<Symptom> {
     let mut all = Vec::new();
     for outcome in outcomes {
         let Verdict::Invalid(first) = &outcome.verdict else { continue };
         let (property, before) = (outcome.property, all.len());
+        let flaws = each_flaw(property, plan, execution);
         let execution = &*crate::check::allowed_loss::messages::apply(plan, property, execution);
         if property == Property::NO_CRASH {
             all.extend(crashes(plan, execution));
@@ -118,13 +130,18 @@ pub(super) fn symptoms(plan: &Plan, execution: &Recorded, outcomes: &[Outcome]) 
             all.extend(lost_commit(first, plan, execution));
         }
         if all.len() == before {
-            let headline = title::headline_in_run(first, plan, execution);
-            all.push(Symptom::named(Violation::clone(first), &[&first.flaw], headline));
+            let in_run = |violation: &Violation| {
+                let headline = title::headline_in_run(violation, plan, execution);
+                Symptom::named(violation.clone(), &[&violation.flaw], headline)
+            };
+            all.push(in_run(first));
             let others = others(first, plan, execution).into_iter();
             all.extend(others.map(|evidence| Symptom::plain(Violation { property, evidence })));
+            let place = all[before].place;
+            all.extend(flaws.iter().map(|milder| Symptom { place, ..in_run(milder) }));
         }
     }
-    all.sort_by_key(|it| it.violation.time.unwrap_or(Nanos::MAX));
+    all.sort_by_key(|it| it.place);
     let mut seen = BTreeSet::new();
     all.retain(|it| seen.insert(it.id.clone()));
     if all.iter().any(|symptom| symptom.violation.property == Property::TESTS) {
@@ -207,12 +224,25 @@ fn anomalies(first: &Violation, plan: &Plan, execution: &Execution) -> Vec<Sympt
         };
         all.push(Symptom::named(first.clone(), &[anomaly::UNCLASSIFIED], headline));
     }
+    // Where reads can be stale, a loss needs the reads of all nodes. With fewer, an accepted stale read must not cover it.
+    let has = |anomaly| proofs.iter().any(|(own, _)| *own == anomaly);
+    let may_hide_loss =
+        plan.allowed_loss.is_none() && has(Anomaly::StaleRead) && !has(Anomaly::LostWrite);
     for (anomaly, read) in proofs {
         // The checker's counterexample stands for the first anomaly.
         let violation =
             if all.is_empty() { first.clone() } else { by_read(&read, anomaly.defect()) };
         let (name, headline) = anomaly.names(&plan.model);
         all.push(Symptom::named(violation, &[name], headline.to_owned()));
+    }
+    if may_hide_loss
+        && let Some(read) =
+            anomaly::proofs(&plan.model, execution, seen, 1).get(&Anomaly::LostWrite)
+    {
+        let (violation, headline) =
+            (by_read(read, Anomaly::LostWrite.defect()), title::headline(first));
+        let symptom = Symptom::named(violation, &[anomaly::UNCLASSIFIED], headline);
+        all.push(Symptom { place: Nanos::MAX, ..symptom });
     }
     if let Some(read) = anomaly::corrupt_read(&plan.model, execution)
         && anomaly::ended(&read) > seen
@@ -321,6 +351,10 @@ fn others(first: &Violation, plan: &Plan, execution: &Recorded) -> Vec<Evidence>
                 all.push(*evidence);
             }
         }
+    }
+    // A read during a transfer may see a wrong total, which is milder than money that is gone for good.
+    if property.name() == CONSTANT_TOTAL {
+        all.extend(with_run(plan, execution, |run| transfers::wrong_final_total(run)));
     }
     if property == Property::INVARIANTS {
         for invariant in

@@ -5,6 +5,7 @@
 //! write is older than another only if it was acknowledged before that one was called.
 
 use super::excuses::may_undo;
+use super::flaws::{LOST_WRITE, ranked, worst};
 use super::linearizable::check_events;
 use super::refusals::as_reads;
 use chaos_checker::{Event, Value};
@@ -20,7 +21,7 @@ pub(crate) static EVENTUAL: Definition = Definition {
         must return the latest one.",
     source: "Vogels 2009",
     timed: true,
-    check: eventual,
+    check: |run| worst(eventual(run)),
 };
 
 pub(crate) static READ_YOUR_WRITES: Definition = Definition {
@@ -51,23 +52,56 @@ fn is_read(operation: &Operation<'_>) -> bool {
     ["get", "read"].contains(&operation.call.f.as_str())
 }
 
-fn eventual(run: &Run<'_>) -> Verdict {
+pub(crate) fn eventual(run: &Run<'_>) -> Vec<Verdict> {
     let settled = match run.end_of_settle() {
         Ok(time) => time,
-        Err(reason) => return Verdict::Unknown(reason),
+        Err(reason) => return vec![Verdict::Unknown(reason)],
     };
     let is_final = |read: &Operation<'_>| read.call.time.0 >= settled.0;
-    if !run.timeline.operations.iter().any(|it| is_read(it) && is_final(it) && it.ok().is_some()) {
-        return Verdict::Unknown("no read succeeded after the time to settle".to_owned());
+    let reads = run.timeline.operations.iter().filter(|it| is_read(it) && it.ok().is_some());
+    let reads: Vec<_> = reads.filter(|read| is_final(read)).collect();
+    if reads.is_empty() {
+        return vec![Verdict::Unknown("no read succeeded after the time to settle".to_owned())];
     }
-    match never_written(run).unwrap_or_else(|| with_reads(run, is_final)) {
-        Verdict::Invalid(mut evidence) if evidence.time >= Some(settled) => {
+    let mut all = ranked(never_written(run).into_iter().chain([with_reads(run, is_final)]));
+    if !all.is_empty() {
+        all = ranked(lost_write(run, &reads).into_iter().chain(all));
+    }
+    for verdict in &mut all {
+        if let Verdict::Invalid(evidence) = verdict
+            && evidence.time >= Some(settled)
+        {
             let waited = At(run.terms.settle);
             evidence.summary = format!("{waited} after the last fault: {}", evidence.summary);
-            Verdict::Invalid(evidence)
         }
-        verdict => verdict,
     }
+    all
+}
+
+/// The last acknowledged write that all final reads of its key lack. One that only some of them lack may just be late.
+fn lost_write<'a>(run: &Run<'a>, final_reads: &[&Operation<'a>]) -> Option<Verdict> {
+    let writes = Writes::of(run)?;
+    let mut by_key: BTreeMap<Value, Vec<&Operation<'a>>> = BTreeMap::new();
+    for read in final_reads {
+        by_key.entry(read.key()).or_default().push(read);
+    }
+    run.timeline.operations.iter().rev().find_map(|write| {
+        let (value, end, reads) = (written(write)?, write.ok()?, by_key.get(&write.key())?);
+        let lacks = |read: &&Operation<'a>| {
+            // A value that nobody wrote is corrupt, not old.
+            let is_old = |found: &'a Value| !writes.sources(read, found).is_empty();
+            write.is_before(read)
+                && writes.misses(read, (value, write))
+                && (run.terms.model == "set" || values(read).iter().all(is_old))
+        };
+        reads.iter().all(lacks).then(|| {
+            let (f, key, at) = (&write.call.f, write.key(), At(Nanos(end.time.0)));
+            let summary = format!(
+                "no node returns {value} for {key}, although that `{f}` was acknowledged at {at}"
+            );
+            Verdict::contradicted(LOST_WRITE, summary, &[write, reads[reads.len() - 1]])
+        })
+    })
 }
 
 /// Whether all writes and only these reads are linearizable.
@@ -236,7 +270,7 @@ fn went_back(read: &Operation<'_>, value: &Value, Known { write, by }: Known<'_>
 #[cfg(test)]
 mod tests {
     use super::{EVENTUAL, MONOTONIC_READS, READ_YOUR_WRITES};
-    use crate::check::{Property, check, foremost};
+    use crate::check::{Property, check, each_flaw, foremost};
     use crate::testing::{Clients, judge, plan};
     use chaos_checker::{Budget, EventType, Value};
     use chaos_node::Nanos;
@@ -286,6 +320,21 @@ mod tests {
         );
         assert_eq!(after(&[(1, "get", "1")]), [false, true, true]);
         assert_eq!(after(&[(1, "get", "7"), (2, "get", "2")]), [false, true, true]);
+    }
+
+    #[test]
+    fn a_write_is_lost_only_if_no_final_read_has_it() {
+        let flaws = |first, second| {
+            let mut execution =
+                history(&[(0, "put", "1"), (0, "put", "2"), (1, "get", first), (1, "get", second)]);
+            execution.phases.healed = Some(Nanos(execution.history[4].time.0));
+            let all = each_flaw(Property::EVENTUAL, &plan(), &execution.into());
+            Vec::from_iter(all.iter().map(|violation| violation.flaw.as_str())).join(" ")
+        };
+        assert_eq!(flaws("2", "2"), "");
+        assert_eq!(flaws("2", "1"), "stale-or-lost-value");
+        assert_eq!(flaws("1", "1"), "lost-write stale-or-lost-value");
+        assert_eq!(flaws("7", "7"), "value-never-written");
     }
 
     #[test]

@@ -58,27 +58,10 @@ impl<'a> LastReads<'a> {
         &rest[..rest.partition_point(|(_, read)| read.key() == *key)]
     }
 
-    /// The first violation in a key's last reads, or else `Unknown` if a key has no read or no verdict. None if all
-    /// keys pass.
-    pub(super) fn judge_each_key<T>(
-        &self,
-        keys: &BTreeMap<Value, T>,
-        judge: impl Fn(&T, &LastReads<'a>) -> Option<Verdict>,
-    ) -> Option<Verdict> {
-        let mut unknown = None;
-        for (key, object) in keys {
-            let reads = self.of_key(key).to_vec();
-            if reads.is_empty() {
-                let reason = format!("no node responded to a read of {key} after the last fault");
-                unknown = Some(Verdict::Unknown(reason));
-                continue;
-            }
-            match judge(object, &LastReads { reads, ..*self }) {
-                violated @ Some(Verdict::Invalid(_)) => return violated,
-                other => unknown = other.or(unknown),
-            }
-        }
-        unknown
+    /// The verdict `Unknown` for the first of these keys that has no last read.
+    pub(super) fn unread<'k>(&self, keys: impl IntoIterator<Item = &'k Value>) -> Option<Verdict> {
+        let key = keys.into_iter().find(|key| self.of_key(key).is_empty())?;
+        Some(Verdict::Unknown(format!("no node responded to a read of {key} after the last fault")))
     }
 
     /// When they happened, in words.
@@ -89,8 +72,10 @@ impl<'a> LastReads<'a> {
 
 #[cfg(test)]
 pub(super) mod tests {
+    use crate::check::{Property, each_flaw};
     use crate::testing::{Clients, judge, plan};
     use chaos_node::Nanos;
+    use chaos_plan::plan::Plan;
     use chaos_property::{Definition, Execution, Phases, Verdict};
 
     const MS: fn(u64) -> Nanos = Nanos::from_millis;
@@ -100,6 +85,21 @@ pub(super) mod tests {
         property: &'static Definition,
         script: impl FnOnce(&mut Clients),
     ) -> Verdict {
+        let (plan, execution) = settled(script);
+        judge(property, &plan, &execution)
+    }
+
+    /// The flaws of a property in such a run, the worst first.
+    pub(in crate::properties) fn flaws(
+        property: &'static Definition,
+        script: impl FnOnce(&mut Clients),
+    ) -> Vec<String> {
+        let (plan, execution) = settled(script);
+        let all = each_flaw(Property::named(property.name).unwrap(), &plan, &execution.into());
+        all.into_iter().map(|violation| violation.evidence.flaw).collect()
+    }
+
+    fn settled(script: impl FnOnce(&mut Clients)) -> (Plan, Execution) {
         let phases = Phases {
             ready: Some(MS(0)),
             healed: Some(MS(1_000)),
@@ -107,10 +107,7 @@ pub(super) mod tests {
             drilled: None,
             end: MS(2_000),
         };
-        let execution = Execution { phases, ..Clients::execution(script) };
-        let mut plan = plan();
-        plan.settle = MS(100);
-        judge(property, &plan, &execution)
+        (Plan { settle: MS(100), ..plan() }, Execution { phases, ..Clients::execution(script) })
     }
 
     /// Judges a run that ended with its faults.

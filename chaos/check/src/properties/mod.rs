@@ -13,6 +13,7 @@ pub(crate) mod consistency;
 pub(crate) mod efficiency;
 pub(crate) mod election_safety;
 mod excuses;
+pub(crate) mod flaws;
 pub(crate) mod health;
 pub(crate) mod invariants;
 mod last_reads;

@@ -4,6 +4,7 @@
 //! A read has the value `[from, [[offset, message], …]]`. Offsets may have gaps, so one is known only if a
 //! client has seen it.
 
+use super::flaws::{LOST_WRITE, MISSING_WRITE, and_others, ranked, worst};
 use super::last_reads::{LastReads, last_reads, node};
 use chaos_checker::Value;
 use chaos_checker::maelstrom::guarantees::log::{self, Conflict, Jump, reordered_sends};
@@ -12,7 +13,8 @@ use chaos_consensus::evidence::listed;
 use chaos_node::Nanos;
 use chaos_node::behaviour::POLL;
 use chaos_property::{Definition, Operation, Run, Timeline, Verdict};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::mem::discriminant;
 
 pub(crate) static PROPERTY: Definition = Definition {
     name: "offsets",
@@ -22,33 +24,30 @@ pub(crate) static PROPERTY: Definition = Definition {
         acknowledged message.",
     source: "Maelstrom, kafka",
     timed: true,
-    check: |run| check(run, true),
+    check: |run| worst(verdicts(run, true)),
 };
 
 type Entry<'a> = log::Entry<'a, Operation<'a>>;
 type Logs<'a> = log::Logs<'a, Operation<'a>>;
 
+/// The flaws of a loss, by whether its `send` was acknowledged and whether any node has the message.
+pub(crate) const LOSSES: [&str; 4] = [LOST_WRITE, MISSING_WRITE, "lost-message", "missing-message"];
+
 /// If `lost_polls_consume`, each poll with an unknown outcome may have moved a consumer on.
-pub(crate) fn check(run: &Run<'_>, lost_polls_consume: bool) -> Verdict {
-    let logs = match logs(run.timeline) {
-        Ok(logs) if logs.entries().next().is_none() => {
-            return Verdict::Unknown("no client sent or read a message".to_owned());
-        }
-        Ok(logs) => logs,
-        Err(refuted) => return refuted,
-    };
-    let order = out_of_order(run.timeline, &logs)
-        .or_else(|| committed_too_far(run.timeline, lost_polls_consume));
-    if let Some(refuted) = order.or_else(|| sent_backwards(run.timeline)) {
-        return refuted;
+pub(crate) fn verdicts(run: &Run<'_>, lost_polls_consume: bool) -> Vec<Verdict> {
+    let (logs, mut all) = logs(run.timeline);
+    if logs.entries().next().is_none() {
+        all.push(Verdict::Unknown("no client sent or read a message".to_owned()));
     }
-    let last = last_reads(run);
-    let lost = last.as_ref().ok().and_then(|last| lost(&logs, last));
-    match (lost.or_else(|| skipped(run.timeline, &logs)), last) {
-        (Some(refuted), _) => refuted,
-        (None, Ok(_)) => Verdict::Valid,
-        (None, Err(reason)) => Verdict::Unknown(reason),
+    all.extend(out_of_order(run.timeline, &logs));
+    all.extend(committed_too_far(run.timeline, lost_polls_consume));
+    all.extend(sent_backwards(run.timeline));
+    match last_reads(run) {
+        Ok(last) => all.extend(lost(run.timeline, &logs, &last)),
+        Err(reason) => all.push(Verdict::Unknown(reason)),
     }
+    all.extend(skipped(run.timeline, &logs));
+    ranked(all)
 }
 
 /// The answer to a read: where it begins, and the messages with their offsets.
@@ -92,17 +91,22 @@ fn reads<'a>(timeline: &'a Timeline<'a>) -> impl Iterator<Item = (Operation<'a>,
     timeline.operations.iter().filter_map(|read| Some((*read, answer(read)?)))
 }
 
-/// The logs as all clients together saw them, or why they cannot be.
-fn logs<'a>(timeline: &'a Timeline<'a>) -> Result<Logs<'a>, Verdict> {
+/// The logs as all clients together saw them, and a violation for each way in which an entry does not fit in.
+fn logs<'a>(timeline: &'a Timeline<'a>) -> (Logs<'a>, Vec<Verdict>) {
+    let mut conflicts = Vec::new();
     let sends = timeline.operations.iter().filter(|operation| operation.call.f == "send");
     let mut logs = Logs::new(sends.map(|send| (key(send), &send.call.value, *send)));
     for operation in &timeline.operations {
         let polled = answer(operation).map(|answer| answer.messages).unwrap_or_default();
         for entry in sent(operation).into_iter().chain(polled) {
-            logs.insert(entry).map_err(|conflict| conflicting(&entry, conflict))?;
+            if let Err(conflict) = logs.insert(entry)
+                && conflicts.iter().all(|(_, known)| discriminant(known) != discriminant(&conflict))
+            {
+                conflicts.push((entry, conflict));
+            }
         }
     }
-    Ok(logs)
+    (logs, conflicts.into_iter().map(|(entry, conflict)| conflicting(&entry, conflict)).collect())
 }
 
 fn conflicting<'a>(entry: &Entry<'a>, conflict: Conflict<'a, Operation<'a>>) -> Verdict {
@@ -193,61 +197,83 @@ fn sent_backwards(timeline: &Timeline<'_>) -> Option<Verdict> {
 
 /// A message that some nodes do not have in the end.
 struct Missing<'a> {
-    entry: &'a Entry<'a>,
-    /// The last reads without it, and how many have it.
+    /// That of its `send`, if that was acknowledged.
+    entry: Entry<'a>,
+    /// The last reads without it.
     lacking: Vec<&'a (&'a str, Operation<'a>)>,
-    having: usize,
+    is_lost: bool,
 }
 
-/// The messages that clients knew before the faults ended, and that a node does not have in the end. Those
-/// that no node has come first.
-fn lost(logs: &Logs<'_>, last: &LastReads<'_>) -> Option<Verdict> {
-    let mut all = Vec::new();
+/// The messages that clients knew before the faults ended, and that a node does not have in the end: one of each flaw.
+/// Another message may have taken the offset of a lost one, so reads are searched for the message.
+fn lost<'a>(timeline: &Timeline<'a>, logs: &Logs<'a>, last: &'a LastReads<'a>) -> Vec<Verdict> {
+    let acknowledged: Vec<_> = timeline.operations.iter().filter_map(sent).collect();
+    let sends: BTreeMap<_, _> =
+        acknowledged.iter().map(|entry| ((entry.key, entry.message), *entry)).collect();
     let is_due = |entry: &&Entry<'_>| entry.by.ok().is_some_and(|end| end.time.0 <= last.healed.0);
-    let due: Vec<_> = logs.entries().filter(is_due).collect();
-    for log in due.chunk_by(|one, next| one.key == next.key) {
-        let reads = last.of_key(log[0].key).iter();
-        let reads: Vec<_> = reads.filter_map(|read| Some((read, answer(&read.1)?))).collect();
-        for entry in log {
-            let lacks = |answer: &Answer<'_>| {
-                answer.messages.binary_search_by_key(&entry.offset, |it| it.offset).is_err()
-            };
-            let lacking: Vec<_> =
-                reads.iter().filter(|(_, answer)| lacks(answer)).map(|(read, _)| *read).collect();
-            let having = reads.len() - lacking.len();
+    let mut due: BTreeMap<&Value, BTreeMap<&Value, Entry<'a>>> = BTreeMap::new();
+    for entry in logs.entries().chain(&acknowledged).filter(is_due) {
+        let source = sends.get(&(entry.key, entry.message)).unwrap_or(entry);
+        due.entry(entry.key).or_default().insert(entry.message, *source);
+    }
+    let mut all = Vec::new();
+    for (key, log) in due {
+        let contents = |read: &'a (&'a str, Operation<'a>)| {
+            let messages = answer(&read.1)?.messages.into_iter().map(|entry| entry.message);
+            Some((read, messages.collect::<BTreeSet<_>>()))
+        };
+        let reads: Vec<_> = last.of_key(key).iter().filter_map(contents).collect();
+        for entry in log.into_values() {
+            let lacking = reads.iter().filter(|(_, messages)| !messages.contains(entry.message));
+            let lacking: Vec<_> = lacking.map(|(read, _)| *read).collect();
             if !lacking.is_empty() {
-                all.push(Missing { entry, lacking, having });
+                all.push(Missing { entry, is_lost: lacking.len() == reads.len(), lacking });
             }
         }
     }
-    all.sort_by_key(|missing| missing.having > 0);
-    all.first().map(|first| first.refuted(last, all.len() - 1))
+    all.sort_by_key(|missing| (missing.entry.key, missing.entry.offset));
+    let first_of = |flaw| {
+        let alike: Vec<_> = all.iter().filter(|missing| missing.flaw() == flaw).collect();
+        alike.first().map(|first| first.refuted(last, alike.len()))
+    };
+    LOSSES.into_iter().filter_map(first_of).collect()
 }
 
 impl Missing<'_> {
-    fn refuted(&self, last: &LastReads<'_>, others: usize) -> Verdict {
-        let Missing { entry, lacking, having } = self;
+    fn is_acknowledged(&self) -> bool {
+        self.entry.by.call.f == "send"
+    }
+
+    fn flaw(&self) -> &'static str {
+        let [lost_write, missing_write, lost_message, missing_message] = LOSSES;
+        match (self.is_acknowledged(), self.is_lost) {
+            (true, true) => lost_write,
+            (true, false) => missing_write,
+            (false, true) => lost_message,
+            (false, false) => missing_message,
+        }
+    }
+
+    /// `alike` is the number of losses with its flaw in all keys.
+    fn refuted(&self, last: &LastReads<'_>, alike: usize) -> Verdict {
+        let Missing { entry, lacking, is_lost } = self;
         let Entry { key, offset, message, by: source, .. } = entry;
         let names: Vec<&str> = lacking.iter().map(|(name, _)| *name).collect();
-        let (flaw, fate) = match (having, names.len()) {
-            (0, _) => ("lost-message", "no node has it".to_owned()),
-            (_, 1) => ("missing-message", format!("{} does not have it", names[0])),
-            _ => ("missing-message", format!("{} do not have it", listed(&names))),
+        let fate = match (is_lost, names.len()) {
+            (true, _) => "no node has it".to_owned(),
+            (false, 1) => format!("{} does not have it", names[0]),
+            (false, _) => format!("{} do not have it", listed(&names)),
         };
-        let said = if source.call.f == "send" { "acknowledged" } else { "returned" };
+        let said = if self.is_acknowledged() { "acknowledged" } else { "returned" };
         let time = At(Nanos(source.end.unwrap_or(source.call).time.0));
-        let more = match others {
-            0 => String::new(),
-            1 => "; so it is with 1 more message".to_owned(),
-            others => format!("; so it is with {others} more messages"),
-        };
+        let more = and_others(alike, "message", self.is_acknowledged());
         let summary = format!(
             "message {message} at offset {offset} of {key} is lost: {} {said} it at {time}, but {fate} {}{more}",
             node(source),
             last.when()
         );
         let operations = std::iter::once(source).chain(lacking.iter().map(|(_, read)| read));
-        Verdict::contradicted(flaw, summary, &operations.collect::<Vec<_>>())
+        Verdict::contradicted(self.flaw(), summary, &operations.collect::<Vec<_>>())
     }
 }
 
@@ -272,7 +298,7 @@ fn skipped(timeline: &Timeline<'_>, logs: &Logs<'_>) -> Option<Verdict> {
 #[cfg(test)]
 mod tests {
     use super::PROPERTY;
-    use crate::properties::last_reads::tests::{judged, unsettled};
+    use crate::properties::last_reads::tests::{flaws, judged, unsettled};
     use crate::testing::{Clients, invalid, is_unknown, is_valid};
     use chaos_checker::{EventType, Value};
 
@@ -351,13 +377,28 @@ mod tests {
     fn lost_messages_are_named_with_the_nodes_that_lack_them() {
         let wanted = "message 71 at offset 2 of \"k1\" is lost: n1 acknowledged it at 0.040 s, but n2 does not \
                       have it 0.100 s after the last fault";
-        flaw("missing-message", wanted, |clients| {
+        flaw("missing-write", wanted, |clients| {
             poll(clients, 1_200, 1, 0, &[(0, 70), (2, 71)]);
             poll(clients, 1_300, 2, 0, &[(0, 70)]);
         });
         let wanted = "message 70 at offset 0 of \"k1\" is lost: n1 acknowledged it at 0.020 s, but no node has \
-                      it 0.100 s after the last fault; so it is with 1 more message";
-        flaw("lost-message", wanted, |clients| poll(clients, 1_200, 1, 0, &[]));
+                      it 0.100 s after the last fault; so it is with 1 more acknowledged message";
+        flaw("lost-write", wanted, |clients| poll(clients, 1_200, 1, 0, &[]));
+    }
+
+    #[test]
+    fn a_lost_write_comes_first_and_hides_no_other_flaw() {
+        let ending_with = |messages: &[(i64, i64)]| {
+            let found = flaws(&PROPERTY, |clients| {
+                poll(send(clients), 70, 2, 0, &[(0, 70), (2, 71), (3, 72), (4, 72)]);
+                poll(clients, 1_200, 1, 0, messages);
+            });
+            found.join(" ")
+        };
+        assert_eq!(ending_with(&[(0, 70), (2, 71)]), "duplicate-message lost-message");
+        assert_eq!(ending_with(&[(0, 70)]), "lost-write duplicate-message lost-message");
+        let overwritten = "lost-write duplicate-message two-messages-at-an-offset";
+        assert_eq!(ending_with(&[(0, 70), (2, 72)]), overwritten);
     }
 
     #[test]
@@ -380,8 +421,7 @@ mod tests {
 
     #[test]
     fn a_poll_without_a_response_explains_one_jump_of_a_consumer() {
-        static KEEPS_POSITION: super::Definition =
-            super::Definition { check: |run| super::check(run, true), ..PROPERTY };
+        static KEEPS_POSITION: super::Definition = super::Definition { ..PROPERTY };
         let jump = |clients: &mut Clients, key, outcome| {
             clients.did(8, (62, 65), ("poll", key, Value::Nil), Err(outcome));
             poll(clients, 70, 2, 1, &[]);

@@ -5,6 +5,7 @@
 //! [excuse](super::excuses) the loss of one message.
 
 use super::excuses::Excuses;
+use super::flaws::{ranked, worst};
 use chaos_checker::Value;
 use chaos_consensus::evidence::At;
 use chaos_node::Nanos;
@@ -20,7 +21,7 @@ pub(crate) static DELIVERY: Definition = Definition {
         message that it delivers must have been sent.",
     source: "",
     timed: true,
-    check: |run| compat::check(run, delivery),
+    check: |run| compat::check(run, |run| worst(delivery(run))),
 };
 
 pub(crate) static ONCE: Definition = Definition {
@@ -29,7 +30,7 @@ pub(crate) static ONCE: Definition = Definition {
     demands: "Only one consumer may acknowledge a message, which must not be redelivered afterwards.",
     source: "",
     timed: false,
-    check: |run| each(run, |queue| queue.duplicate(queue.has_acks)),
+    check: |run| worst(each(run, |queue| queue.duplicate(queue.has_acks))),
 };
 
 pub(crate) static ORDER: Definition = Definition {
@@ -79,29 +80,28 @@ pub fn excused_losses(plan: &Plan, execution: &Recorded) -> u64 {
     queues.values().map(|queue| queue.missing(execution).excused as u64).sum()
 }
 
-pub(crate) fn delivery(run: &RecordedRun<'_>) -> Verdict {
-    each(run, |queue| queue.made_up().or_else(|| queue.lost(run)))
+pub(crate) fn delivery(run: &RecordedRun<'_>) -> Vec<Verdict> {
+    each(run, |queue| [queue.lost(run), queue.made_up()].concat())
 }
 
 /// Not even a message that its consumer left unfinished may come again.
 pub(crate) fn at_most_once(run: &Run<'_>) -> Verdict {
-    each(run, |queue| queue.duplicate(false))
+    worst(each(run, |queue| queue.duplicate(false)))
 }
 
 pub(crate) fn order(run: &RecordedRun<'_>) -> Verdict {
-    each(run, |queue| queue.overtaken(run.execution))
+    worst(each(run, |queue| queue.overtaken(run.execution)))
 }
 
-/// The worst verdict on any queue. `judge` returns `None` for a valid one.
-fn each(run: &Run<'_>, judge: impl Fn(&Queue<'_>) -> Option<Verdict>) -> Verdict {
+/// The verdicts on all queues, the worst first. `judge` returns none for a valid queue.
+fn each<V: IntoIterator<Item = Verdict>>(
+    run: &Run<'_>,
+    judge: impl Fn(&Queue<'_>) -> V,
+) -> Vec<Verdict> {
     let queues = queues(&run.timeline.operations);
-    let is_used = |queue: &Queue<'_>| queue.accepted().next().is_some();
-    let worst =
-        queues.values().filter_map(judge).min_by_key(|it| !matches!(it, Verdict::Invalid(_)));
-    worst.unwrap_or_else(|| match queues.values().any(is_used) {
-        true => Verdict::Valid,
-        false => Verdict::Unknown("no queue accepted a message".to_owned()),
-    })
+    let is_used = queues.values().any(|queue| queue.accepted().next().is_some());
+    let unused = (!is_used).then(|| Verdict::Unknown("no queue accepted a message".to_owned()));
+    ranked(queues.values().flat_map(judge).chain(unused))
 }
 
 fn queues<'a>(operations: &[Operation<'a>]) -> BTreeMap<Value, Queue<'a>> {
@@ -139,8 +139,8 @@ impl<'a> Queue<'a> {
         if self.has_acks { &message.acks } else { &message.deliveries }
     }
 
-    fn made_up(&self) -> Option<Verdict> {
-        self.messages.iter().find_map(|(value, message)| {
+    fn made_up(&self) -> Vec<Verdict> {
+        ranked(self.messages.iter().filter_map(|(value, message)| {
             let delivery = message.deliveries.first()?;
             let got = format!("{} got {value} at {}", client(delivery), end(delivery));
             match message.enqueue.as_ref().filter(|enqueue| !delivery.is_before(enqueue)) {
@@ -154,7 +154,7 @@ impl<'a> Queue<'a> {
                 }
                 Some(_) => None,
             }
-        })
+        }))
     }
 
     fn missing(&self, execution: &Recorded) -> Missing<'_, 'a> {
@@ -169,15 +169,31 @@ impl<'a> Queue<'a> {
         Missing { excused: all - lost.len(), lost }
     }
 
-    fn lost(&self, run: &RecordedRun<'_>) -> Option<Verdict> {
-        let Missing { lost, excused } = self.missing(run.execution);
-        let (enqueue, message) = lost.first()?;
+    /// The first message that was never delivered, and the first that was not delivered again.
+    fn lost(&self, run: &RecordedRun<'_>) -> Vec<Verdict> {
+        let missing = self.missing(run.execution);
+        let first = |was_delivered: bool| {
+            let mut lost = missing.lost.iter();
+            let (enqueue, message) =
+                lost.find(|(_, message)| message.deliveries.is_empty() != was_delivered)?;
+            Some(self.loss(run, enqueue, message, &missing))
+        };
+        [false, true].into_iter().filter_map(first).collect()
+    }
+
+    fn loss(
+        &self,
+        run: &RecordedRun<'_>,
+        enqueue: &Operation<'a>,
+        message: &Message<'a>,
+        Missing { lost, excused }: &Missing<'_, 'a>,
+    ) -> Verdict {
         let due = run.execution.phases.healed.map(|healed| healed + run.terms.recovery);
         let is_final = |last: &&Operation<'_>| {
             last.ok().zip(due).is_some_and(|(end, due)| end.value.is_nil() && end.time.0 >= due.0)
         };
         let Some(last) = self.last_dequeue.as_ref().filter(is_final) else {
-            return Some(Verdict::Unknown("a queue could not be emptied at the end".to_owned()));
+            return Verdict::Unknown("a queue could not be emptied at the end".to_owned());
         };
         let (flaw, fate) = match message.deliveries.last() {
             None => ("message-lost", "was never delivered".to_owned()),
@@ -199,8 +215,8 @@ impl<'a> Queue<'a> {
             self.accepted().count()
         );
         let story: Vec<_> =
-            [*enqueue].into_iter().chain(message.deliveries.last()).chain([last]).collect();
-        Some(Verdict::contradicted(flaw, summary, &story))
+            [enqueue].into_iter().chain(message.deliveries.last()).chain([last]).collect();
+        Verdict::contradicted(flaw, summary, &story)
     }
 
     fn duplicate(&self, may_redeliver: bool) -> Option<Verdict> {
@@ -326,6 +342,8 @@ mod tests {
             (&DELIVERY, "+a +b -a -.? -.", "valid"),
             (&DELIVERY, "+a +b -.? -.", "message-lost"),
             (&DELIVERY, "+a +b -a -b =b -.", "not-delivered-again"),
+            (&DELIVERY, "+a +b +c -a -c =c -.", "message-lost"),
+            (&DELIVERY, "+a +b -x -a =a -.", "message-lost"),
             (&DELIVERY, "+a +b -a =a -.!", "unknown"),
             (&DELIVERY, "-b +b", "message-never-sent"),
             (&DELIVERY, "+a! -a", "refused-message"),

@@ -7,8 +7,8 @@ use chaos_checker::EventType;
 use chaos_consensus::evidence::{At, last_roles, named, role};
 use chaos_node::{Nanos, NodeId, Observation, Role};
 use chaos_plan::facts::notes::Exchange;
-use chaos_plan::facts::probe::{Probe, Samples, Stage};
-use chaos_plan::facts::{RecordedRun, compat};
+use chaos_plan::facts::probe::{Outcome, Probe, Sample, Samples, Stage};
+use chaos_plan::facts::{Recorded, RecordedRun, compat};
 use chaos_plan::faults::{Outage, outage};
 use chaos_plan::plan::{Plan, Silence};
 use chaos_property::{Definition, Evidence, Fact, FaultRecord, RoleSpan, Run, Timeline, Verdict};
@@ -82,24 +82,40 @@ fn check(deadline: Deadline, run: &RecordedRun<'_>) -> Verdict {
     }
 }
 
-fn failed(run: &Run<'_>, healed: Nanos, allowed: Nanos) -> Verdict {
+fn failed(run: &RecordedRun<'_>, healed: Nanos, allowed: Nanos) -> Verdict {
     let deadline = healed + allowed;
     let keys = run.terms.final_reads.iter().map(ToString::to_string).collect();
     let silent = unanswered(keys, run.timeline, healed, deadline);
+    let (since, began) = match run.execution.faults.iter().any(|fault| fault.applied.is_some()) {
+        true => ("the last fault", "all faults were over"),
+        false if run.execution.phases.healed.is_some() => ("the load ended", "the load ended"),
+        false => ("its start", "the cluster started"),
+    };
     let (flaw, summary) = match run.execution.phases.recovered {
         Some(recovered) => {
             let (took, allowed) = (At(recovered.saturating_sub(healed)), At(allowed));
             let summary = format!(
-                "the cluster served again only {took} after the last fault, {allowed} are allowed"
+                "the cluster served again only {took} after {since}, {allowed} are allowed"
             );
             ("served-too-late", summary)
         }
         None => {
+            let samples = last_responses(run.execution);
+            let hung = unresponsive(&samples);
+            let cause = match hung.is_empty() {
+                true => String::new(),
+                false => format!("{} stopped responding, and ", named(&hung)),
+            };
+            // The redirects and refusals of other nodes only distract from one that hangs.
+            let failed =
+                samples.iter().filter(|sample| matches!(sample.outcome, Outcome::Fails(_)));
+            let failed = Vec::from_iter(failed.map(|sample| sample.node.to_string()));
+            let is_relevant = |name: &str| hung.is_empty() || failed.iter().any(|own| own == name);
             let summary = format!(
-                "the cluster did not serve again within {} after the last fault: {}{}",
+                "{cause}the cluster did not serve again within {} after {since}: {}{}",
                 At(allowed),
                 unread(&silent, run.terms.final_reads.len()),
-                last_error(run, healed..=deadline)
+                last_error(run, healed..=deadline, is_relevant)
             );
             ("did-not-serve", summary)
         }
@@ -108,7 +124,7 @@ fn failed(run: &Run<'_>, healed: Nanos, allowed: Nanos) -> Verdict {
         0 => "the time to recover was over".to_owned(),
         _ => format!("the time to recover was over; no read of {} was answered", list(&silent)),
     };
-    let mut facts = vec![Fact::at(healed, "all faults were over".to_owned())];
+    let mut facts = vec![Fact::at(healed, began.to_owned())];
     facts.extend(last_roles(run.timeline, deadline).into_values().map(role));
     facts.extend(run.alive(deadline).filter_map(|node| standing(run, node, healed)));
     facts.push(Fact::at(deadline, over));
@@ -117,11 +133,28 @@ fn failed(run: &Run<'_>, healed: Nanos, allowed: Nanos) -> Verdict {
     Verdict::Invalid(Box::new(Evidence { flaw, summary, time, facts, ..Evidence::default() }))
 }
 
+/// How the nodes of the user's server treated the last of the final reads, if any refused them or was silent.
+pub(crate) fn last_responses(execution: &Recorded) -> Vec<Sample> {
+    Samples::of(execution, Stage::Reads).map(|(_, samples)| samples.after).unwrap_or_default()
+}
+
+/// The nodes that had responded earlier in the run, and no longer did.
+pub(crate) fn unresponsive(samples: &[Sample]) -> Vec<NodeId> {
+    let is_silent = |sample: &&Sample| sample.probe == Probe::Responds && !sample.works();
+    samples.iter().filter(is_silent).map(|sample| sample.node).collect()
+}
+
 /// The end of a sentence about reads that failed. Errors of operations from before the faults ended do not explain them.
-fn last_error(run: &Run<'_>, wait: RangeInclusive<Nanos>) -> String {
+fn last_error(
+    run: &Run<'_>,
+    wait: RangeInclusive<Nanos>,
+    is_relevant: impl Fn(&str) -> bool,
+) -> String {
     let operations = run.timeline.operations.iter().rev();
     let mut later = operations.filter(|operation| wait.contains(&Nanos(operation.call.time.0)));
-    if let Some(error) = later.clone().find_map(|it| it.end?.error.as_deref()) {
+    let ends = later.clone().filter_map(|operation| operation.end);
+    let mut ends = ends.filter(|end| end.node.as_deref().is_none_or(&is_relevant));
+    if let Some(error) = ends.find_map(|end| end.error.as_deref()) {
         return format!("; the last error: {}", shortened(error, 300));
     }
     match later.find(|it| it.end.is_none()) {
@@ -281,8 +314,8 @@ fn list(keys: &BTreeSet<String>) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::PROPERTY;
-    use crate::testing::{Clients, Trace, invalid, is_unknown, is_valid, judge, plan};
+    use super::{PROPERTY, Probe, Sample, Samples, Stage};
+    use crate::testing::{Clients, Trace, fault, invalid, is_unknown, is_valid, judge, plan};
     use chaos_checker::{EventType, Value};
     use chaos_node::{Nanos, NodeId};
     use chaos_plan::facts::Recorded;
@@ -314,7 +347,7 @@ mod tests {
     fn a_late_recovery_is_measured() {
         let violation = invalid(check(&run(Some(3500), 3600)));
         let wanted =
-            "the cluster served again only 2.500 s after the last fault, 2.000 s are allowed";
+            "the cluster served again only 2.500 s after the load ended, 2.000 s are allowed";
         assert_eq!(violation.summary, wanted);
     }
 
@@ -332,7 +365,7 @@ mod tests {
         let execution =
             Execution { history: clients.done(), trace: trace.done().to_vec(), ..run(None, 3000) };
         let violation = invalid(check(&execution));
-        let wanted = "the cluster did not serve again within 2.000 s after the last fault: \
+        let wanted = "the cluster did not serve again within 2.000 s after the load ended: \
                       \"y\" could not be read";
         assert_eq!(violation.summary, wanted);
         let texts: Vec<_> = violation.facts.iter().map(|fact| fact.text.as_str()).collect();
@@ -352,6 +385,27 @@ mod tests {
             let summary = invalid(check(&Execution { history, ..run(None, 3000) })).summary;
             assert_eq!(summary.ends_with("the last error: 400"), is_shown, "{summary}");
         }
+    }
+
+    #[test]
+    fn a_node_that_hangs_is_named_instead_of_one_that_redirects() {
+        let mut clients = Clients::default();
+        clients.did(0, (1100, 1200), ("get", "x", Value::Nil), Err(EventType::Info)).by(1);
+        clients.did(0, (1300, 1400), ("get", "x", Value::Nil), Err(EventType::Fail)).by(3);
+        let mut history = clients.done();
+        (history[1].error, history[3].error) = (Some("timeout".into()), Some("421".into()));
+        let faults = vec![fault("pause", (100, 200), &[1], &[])];
+        let mut execution = Recorded::from(Execution { history, faults, ..run(None, 3000) });
+        let after = vec![Sample::new(Probe::Responds, NodeId(1), Err(String::new()))];
+        let time = Nanos::from_secs(3);
+        execution.record(
+            time,
+            NodeId(1),
+            Samples { after, ..Samples::new(Stage::Reads, time, time) },
+        );
+        let wanted = "n1 stopped responding, and the cluster did not serve again within 2.000 s after the last \
+                      fault: no key could be read; the last error: timeout";
+        assert_eq!(invalid(check(&execution)).summary, wanted);
     }
 
     #[test]

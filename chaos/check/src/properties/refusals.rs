@@ -4,6 +4,7 @@
 //! `linearizable` knows one such reason for each model. A workload's `refusals` list all reasons, each with its
 //! [`Claim`], and then any other reason is a violation.
 
+use super::flaws::ranked;
 use super::linearizable::check_events;
 use chaos_checker::{Event, EventType, Value};
 use chaos_client::GaveUp;
@@ -27,34 +28,35 @@ pub(crate) static PROPERTY: Definition = Definition {
 /// The claims of refusals, by the index of the event that ends each.
 type Claims = BTreeMap<u64, Claim>;
 
-pub(crate) fn check(refusals: &Refusals, run: &Run<'_>) -> Verdict {
+pub(crate) fn verdicts(refusals: &Refusals, run: &Run<'_>) -> Vec<Verdict> {
     let mut refused =
         run.timeline.operations.iter().filter_map(|it| Some((it, reason(it.end?)?))).peekable();
     if refused.peek().is_none() {
-        return Verdict::Valid;
+        return Vec::new();
     }
     let patterns = match refusals.patterns(run.terms.model) {
         Ok(patterns) => patterns,
-        Err(error) => return Verdict::Unknown(error),
+        Err(error) => return vec![Verdict::Unknown(error)],
     };
-    let mut claims = Claims::new();
+    let (mut claims, mut unexpected) = (Claims::new(), None);
     for (operation, reason) in refused {
         let applies =
             |claim: Claim| claim != Claim::Mismatch || is_compare_and_set(&operation.call.f);
         let found =
             patterns.iter().find(|(pattern, claim)| applies(*claim) && pattern.is_match(reason));
         let Some((_, claim)) = found else {
-            return wrong(operation, "unexpected-refusal", "which `refusals` does not list");
+            unexpected.get_or_insert(operation);
+            continue;
         };
         claims.extend(operation.end.map(|end| (end.index, *claim)));
     }
-    match idle(&run.timeline.operations, &claims) {
-        Some(operation) => {
-            let why = format!("although no other `{}` was in progress", operation.call.f);
-            wrong(operation, "wrong-refusal", &why)
-        }
-        None => fit_the_model(run, &claims),
-    }
+    let needless = idle(&run.timeline.operations, &claims).map(|operation| {
+        let why = format!("although no other `{}` was in progress", operation.call.f);
+        wrong(operation, "wrong-refusal", &why)
+    });
+    let unexpected = unexpected
+        .map(|operation| wrong(operation, "unexpected-refusal", "which `refusals` does not list"));
+    ranked([needless.unwrap_or_else(|| fit_the_model(run, &claims))].into_iter().chain(unexpected))
 }
 
 /// The reason that a node gave, if the event is a refusal.
@@ -159,6 +161,7 @@ fn rewritten<'a>(
 
 #[cfg(test)]
 mod tests {
+    use crate::properties::flaws::worst;
     use crate::testing::{Clients, invalid, is_valid, plan};
     use chaos_checker::{Budget, EventType, Value};
     use chaos_property::{Run, Timeline, Verdict};
@@ -178,7 +181,7 @@ mod tests {
         let refusals = r#"{"gone": "absent", "differs": "mismatch", "^busy": "busy", "no leader": "transient"}"#;
         let (timeline, budget, plan) = (&Timeline::of(&execution), &Budget::default(), &plan());
         let run = Run { execution: &execution, timeline, terms: plan.terms(), budget };
-        super::check(&serde_json::from_str(refusals).unwrap(), &run)
+        worst(super::verdicts(&serde_json::from_str(refusals).unwrap(), &run))
     }
 
     fn cas(from: i64) -> (&'static str, Value) {

@@ -2,6 +2,7 @@
 //! any node has shown. No node shows a value twice, or one that no client added.
 
 use super::excuses::may_undo;
+use super::flaws::{LOST_WRITE, MISSING_WRITE, and_others, ranked, worst};
 use super::last_reads::{LastReads, by_key, last_reads, node};
 use chaos_checker::Value;
 use chaos_checker::maelstrom::guarantees::set::{Known, Set, Unexplained};
@@ -20,7 +21,7 @@ pub(crate) static PROPERTY: Definition = Definition {
         acknowledged or that any node has shown. No node may show a value twice, or one that no client added.",
     source: "Maelstrom, broadcast and g-set",
     timed: true,
-    check,
+    check: |run| worst(verdicts(run)),
 };
 
 /// What clients did with one key.
@@ -30,58 +31,112 @@ struct Key<'a> {
     removes: FxHashMap<&'a Value, Vec<Operation<'a>>>,
 }
 
-fn check(run: &Run<'_>) -> Verdict {
-    let keys = by_key(run.timeline).into_iter().map(|(key, all)| Ok((key, Key::of(&all)?)));
-    let keys = match keys.collect() {
-        Ok(keys) => keys,
-        Err(violated) => return violated,
-    };
-    let last = match last_reads(run) {
-        Ok(last) => last,
-        Err(reason) => return Verdict::Unknown(reason),
-    };
-    last.judge_each_key(&keys, Key::first_lost).unwrap_or_else(|| {
-        match run.timeline.operations.iter().any(is_add) {
-            true => Verdict::Valid,
-            false => Verdict::Unknown("no client added a value".to_owned()),
+/// A value that some last reads of its key lack.
+struct Loss<'a> {
+    add: Operation<'a>,
+    /// When clients first knew of it.
+    since: Nanos,
+    flaw: &'static str,
+}
+
+/// The flaws of a loss, by whether its add was acknowledged and whether any node has the value.
+pub(crate) const LOSSES: [&str; 4] = [LOST_WRITE, MISSING_WRITE, "lost-value", "missing-value"];
+
+pub(crate) fn verdicts(run: &Run<'_>) -> Vec<Verdict> {
+    let mut all = Vec::new();
+    let keys = by_key(run.timeline).into_iter().map(|(key, own)| (key, Key::of(&own, &mut all)));
+    let keys: BTreeMap<_, _> = keys.collect();
+    match last_reads(run) {
+        Ok(last) => {
+            let losses =
+                keys.iter().flat_map(|(key, set)| set.losses(last.of_key(key), last.healed));
+            let mut losses: Vec<_> = losses.collect();
+            losses.sort_by_key(|loss| (loss.since, &loss.add.call.value));
+            for flaw in LOSSES {
+                let alike: Vec<_> = losses.iter().filter(|loss| loss.flaw == flaw).collect();
+                all.extend(alike.first().map(|first| missing(first, &last, alike.len())));
+            }
+            all.extend(last.unread(keys.keys()));
         }
-    })
+        Err(reason) => all.push(Verdict::Unknown(reason)),
+    }
+    if !run.timeline.operations.iter().any(is_add) {
+        all.push(Verdict::Unknown("no client added a value".to_owned()));
+    }
+    ranked(all)
 }
 
 impl<'a> Key<'a> {
-    /// Fails if a read has a value that no add explains.
-    fn of(operations: &[Operation<'a>]) -> Result<Key<'a>, Verdict> {
+    /// Adds a violation for each way in which a read has a value that no add explains.
+    fn of(operations: &[Operation<'a>], violations: &mut Vec<Verdict>) -> Key<'a> {
         let adds = operations.iter().filter(|it| is_add(it));
         let mut set = Set::new(adds.map(|add| (&add.call.value, *add)));
         // Data from before the run may repeat itself, or equal what a client adds.
         let initial = operations.iter().filter(|it| node(it) == INITIAL_STATE);
         let initial: FxHashSet<&Value> = initial.map(|it| &it.call.value).collect();
+        let mut reported = FxHashSet::default();
         for read in reads(operations) {
             let new = values(&read).iter().filter(|value| !initial.contains(value));
-            set.read(read, new).map_err(|(value, why)| unexplained(&read, value, why))?;
+            if set.read(read, new.clone()).is_ok() {
+                continue;
+            }
+            // `Set::read` stops at its first error, so it gets each value again by itself.
+            let mut copies: FxHashMap<&Value, usize> = FxHashMap::default();
+            for value in new.clone() {
+                *copies.entry(value).or_default() += 1;
+            }
+            for value in new {
+                let copies = std::iter::repeat_n(value, copies.remove(value).unwrap_or(0));
+                if let Err((value, why)) = set.read(read, copies)
+                    && reported.insert(std::mem::discriminant(&why))
+                {
+                    violations.push(unexplained(&read, value, why));
+                }
+            }
         }
         let mut removes: FxHashMap<_, Vec<_>> = FxHashMap::default();
         for remove in operations.iter().filter(|it| it.call.f == "remove") {
             removes.entry(&remove.call.value).or_default().push(*remove);
         }
-        Ok(Key { set, removes })
+        Key { set, removes }
     }
 
-    /// The violation if a last read lacks a value that clients knew of before the faults ended.
-    fn first_lost(&self, last: &LastReads<'a>) -> Option<Verdict> {
+    /// The values that clients knew of before the faults ended, and that one of these reads lacks.
+    fn losses(&self, reads: &[(&str, Operation<'a>)], healed: Nanos) -> Vec<Loss<'a>> {
         let since = |known: &Known<'a, Operation<'a>>| {
             let witnesses = known.read.into_iter().chain([known.add]);
             witnesses.filter_map(|it| Some(Nanos(it.ok()?.time.0))).min().unwrap_or(Nanos::MAX)
         };
         let mut lost = BTreeMap::new();
-        for (_, read) in &last.reads {
-            let missing = self.set.missing_from(values(read), |known| {
-                let mut removes = self.removes.get(known.element).into_iter().flatten();
-                since(known) <= last.healed && !removes.any(|it| may_undo(it, &known.add, read))
-            });
-            lost.extend(missing.iter().map(|known| ((since(known), known.element), known.add)));
+        // A value may have several adds, of which an acknowledged one counts.
+        for is_acknowledged in [true, false] {
+            for (_, read) in reads {
+                let missing = self.set.missing_from(values(read), |known| {
+                    let mut removes = self.removes.get(known.element).into_iter().flatten();
+                    known.add.ok().is_some() == is_acknowledged
+                        && since(known) <= healed
+                        && !removes.any(|it| may_undo(it, &known.add, read))
+                });
+                for known in missing {
+                    lost.entry(known.element).or_insert(known);
+                }
+            }
         }
-        Some(missing(lost.values().next()?, last, lost.len() - 1))
+        if lost.is_empty() {
+            return Vec::new();
+        }
+        let kept: FxHashSet<&Value> = reads.iter().flat_map(|(_, read)| values(read)).collect();
+        let [lost_write, missing_write, lost_value, missing_value] = LOSSES;
+        let loss = |known: &Known<'a, Operation<'a>>| {
+            let flaw = match (known.add.ok().is_some(), kept.contains(known.element)) {
+                (true, false) => lost_write,
+                (true, true) => missing_write,
+                (false, false) => lost_value,
+                (false, true) => missing_value,
+            };
+            Loss { add: known.add, since: since(known), flaw }
+        };
+        lost.values().map(loss).collect()
     }
 }
 
@@ -155,23 +210,20 @@ fn unexplained(read: &Operation<'_>, value: &Value, why: Unexplained<Operation<'
     Verdict::contradicted(flaw, format!("{} {what}", node(read)), &evidence)
 }
 
-fn missing(add: &Operation<'_>, last: &LastReads<'_>, others: usize) -> Verdict {
+/// `alike` is the number of losses with this flaw in all keys.
+fn missing(Loss { add, flaw, .. }: &Loss<'_>, last: &LastReads<'_>, alike: usize) -> Verdict {
     let value = &add.call.value;
     let (has, lacks): (Vec<_>, Vec<_>) =
-        last.reads.iter().partition(|(_, read)| values(read).contains(value));
+        last.of_key(&add.key()).iter().partition(|(_, read)| values(read).contains(value));
     let names = |part: &[&(&str, Operation<'_>)]| -> String {
         listed(&part.iter().map(|(node, _)| *node).collect::<Vec<_>>())
     };
     let fate = match add.ok() {
         Some(end) => format!("{} acknowledged it at {}", node(add), At(Nanos(end.time.0))),
-        None => "a node had shown it".to_owned(),
+        None => "a node had shown it without acknowledging it".to_owned(),
     };
     let verb = if lacks.len() == 1 { "does" } else { "do" };
-    let more = match others {
-        0 => String::new(),
-        1 => "; so it is with 1 more value".to_owned(),
-        others => format!("; so it is with {others} more values"),
-    };
+    let more = and_others(alike, "value", add.ok().is_some());
     let (lacking, having) = (names(&lacks), names(&has));
     let summary = match has.is_empty() {
         true => format!(
@@ -186,7 +238,6 @@ fn missing(add: &Operation<'_>, last: &LastReads<'_>, others: usize) -> Verdict 
             last.when()
         ),
     };
-    let flaw = if has.is_empty() { "lost-value" } else { "missing-value" };
     let reads = lacks.iter().map(|(_, read)| read);
     Verdict::contradicted(flaw, summary, &std::iter::once(add).chain(reads).collect::<Vec<_>>())
 }
@@ -194,7 +245,7 @@ fn missing(add: &Operation<'_>, last: &LastReads<'_>, others: usize) -> Verdict 
 #[cfg(test)]
 mod tests {
     use super::PROPERTY;
-    use crate::properties::last_reads::tests::{judged, unsettled};
+    use crate::properties::last_reads::tests::{flaws, judged, unsettled};
     use crate::testing::{Clients, invalid, is_unknown, is_valid};
     use chaos_checker::{EventType, Value};
 
@@ -230,8 +281,8 @@ mod tests {
             read(clients, 1_200, 1, &[2, 1]);
             read(clients, 1_300, 2, &[1]);
         }));
-        let wanted = "`broadcast 2` did not reach every node: a node had shown it, but n2 does not have it \
-                      0.100 s after the last fault, unlike n1";
+        let wanted = "`broadcast 2` did not reach every node: a node had shown it without acknowledging it, \
+                      but n2 does not have it 0.100 s after the last fault, unlike n1";
         assert_eq!(
             (violation.flaw.as_str(), violation.summary.as_str()),
             ("missing-value", wanted)
@@ -258,8 +309,8 @@ mod tests {
             read(clients, 1_200, 1, &[]);
         }));
         let wanted = "`broadcast 1` is lost: n1 acknowledged it at 0.020 s, but no node has it 0.100 s after \
-                      the last fault; so it is with 1 more value";
-        assert_eq!((violation.flaw.as_str(), violation.summary.as_str()), ("lost-value", wanted));
+                      the last fault; so it is with 1 more acknowledged value";
+        assert_eq!((violation.flaw.as_str(), violation.summary.as_str()), ("lost-write", wanted));
     }
 
     #[test]
@@ -288,9 +339,27 @@ mod tests {
     }
 
     #[test]
+    fn a_lost_write_comes_first_and_hides_no_other_flaw() {
+        let found = flaws(&PROPERTY, |clients| {
+            add(clients).did(0, (70, 80), ("broadcast", "", 4.into()), Ok(Value::Nil)).by(1);
+            read(clients, 90, 1, &[1, 1, 7, 2, 4]);
+            read(clients, 1_200, 1, &[1]);
+            read(clients, 1_300, 2, &[]);
+        });
+        let wanted = "lost-write missing-write duplicate-value invented-value lost-value";
+        assert_eq!(found.join(" "), wanted);
+    }
+
+    #[test]
+    fn the_losses_of_all_keys_are_counted() {
+        let summary = invalid(two_keys(&[], Some(&[]))).summary;
+        assert!(summary.ends_with("1 more acknowledged value"), "{summary}");
+    }
+
+    #[test]
     fn each_key_is_a_set_of_its_own() {
         is_valid(&two_keys(&[1], Some(&[2])));
-        assert_eq!(invalid(two_keys(&[1], Some(&[]))).flaw, "lost-value");
+        assert_eq!(invalid(two_keys(&[1], Some(&[]))).flaw, "lost-write");
         assert_eq!(invalid(two_keys(&[1, 2], Some(&[2]))).flaw, "invented-value");
         is_unknown(
             &two_keys(&[1], None),
@@ -308,7 +377,7 @@ mod tests {
         };
         is_valid(&after(Ok(Value::Bool(true))));
         is_valid(&after(Err(EventType::Info)));
-        assert_eq!(invalid(after(Err(EventType::Fail))).flaw, "lost-value");
+        assert_eq!(invalid(after(Err(EventType::Fail))).flaw, "lost-write");
     }
 
     #[test]
@@ -334,8 +403,8 @@ mod tests {
                 read(add(clients), 1_200, 1, &[]);
             })
         };
-        assert_eq!(invalid(with(5, Ok(Value::Nil))).flaw, "lost-value");
-        assert_eq!(invalid(with(1_300, Err(EventType::Info))).flaw, "lost-value");
+        assert_eq!(invalid(with(5, Ok(Value::Nil))).flaw, "lost-write");
+        assert_eq!(invalid(with(1_300, Err(EventType::Info))).flaw, "lost-write");
         is_valid(&with(5, Err(EventType::Info)));
     }
 }

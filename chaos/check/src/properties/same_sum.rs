@@ -1,9 +1,10 @@
 //! Counters that every node may increase: in the end every node knows the sum of all additions. One that is
 //! in doubt may count or not.
 
+use super::flaws::{ranked, worst};
 use super::last_reads::{LastReads, by_key, last_reads};
-use chaos_checker::Budget;
 use chaos_checker::maelstrom::guarantees::counter::Sums;
+use chaos_checker::{Budget, Value};
 use chaos_property::{Definition, Operation, Run, Verdict};
 
 pub(crate) static PROPERTY: Definition = Definition {
@@ -13,33 +14,35 @@ pub(crate) static PROPERTY: Definition = Definition {
         acknowledged additions. Indeterminate additions may count or not.",
     source: "Maelstrom, g-counter and pn-counter",
     timed: true,
-    check,
+    check: |run| worst(verdicts(run)),
 };
 
-fn check(run: &Run<'_>) -> Verdict {
+pub(crate) fn verdicts(run: &Run<'_>) -> Vec<Verdict> {
     let last = match last_reads(run) {
         Ok(last) => last,
-        Err(reason) => return Verdict::Unknown(reason),
+        Err(reason) => return vec![Verdict::Unknown(reason)],
     };
     let is_acknowledged = |it: &Operation<'_>| it.call.f == "add" && it.ok().is_some();
     if !run.timeline.operations.iter().any(is_acknowledged) {
-        return Verdict::Unknown("no addition was acknowledged".to_owned());
+        return vec![Verdict::Unknown("no addition was acknowledged".to_owned())];
     }
-    last.judge_each_key(&by_key(run.timeline), |all, last| wrong_sum(all, last, run.budget))
-        .unwrap_or(Verdict::Valid)
+    let keys = by_key(run.timeline);
+    let wrong = keys.iter().flat_map(|(key, all)| wrong_sums(key, all, &last, run.budget));
+    ranked(wrong.chain(last.unread(keys.keys())))
 }
 
-/// None if each last read of one key has a possible sum.
-fn wrong_sum<'a>(
+/// A verdict for each last read of a key that is not known to have a possible sum.
+fn wrong_sums<'a>(
+    key: &Value,
     operations: &[Operation<'a>],
     last: &LastReads<'a>,
     budget: &Budget<'_>,
-) -> Option<Verdict> {
+) -> Vec<Verdict> {
     let adds = operations.iter().filter(|it| it.call.f == "add");
     let adds: Vec<_> =
         adds.map(|add| (*add, add.call.value.as_int().unwrap_or(0).into())).collect();
-    let mut unknown = None;
-    for (node, read) in &last.reads {
+    let mut all = Vec::new();
+    for (node, read) in last.of_key(key) {
         let Some(found) = read.ok().map(|end| &end.value) else { continue };
         let sums = Sums::at(*read, &adds);
         let flaw = match found.as_int().map(i128::from) {
@@ -50,15 +53,15 @@ fn wrong_sum<'a>(
                 Ok(false) => "sum-too-high",
                 Err(_) => {
                     let reason = "the additions in doubt have too many possible sums to check";
-                    unknown = Some(Verdict::Unknown(reason.to_owned()));
+                    all.push(Verdict::Unknown(reason.to_owned()));
                     continue;
                 }
             },
         };
         let summary = format!("{node} returned {found} {}, but {}", last.when(), described(&sums));
-        return Some(Verdict::contradicted(flaw, summary, &[read]));
+        all.push(Verdict::contradicted(flaw, summary, &[read]));
     }
-    unknown
+    all
 }
 
 fn described(sums: &Sums) -> String {
@@ -73,7 +76,7 @@ fn described(sums: &Sums) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::{Budget, Definition, PROPERTY, Run, check};
+    use super::{Budget, Definition, PROPERTY, Run};
     use crate::properties::last_reads::tests::{judged, unsettled};
     use crate::testing::{Clients, invalid, is_unknown, is_valid};
     use chaos_checker::{EventType, Value};
@@ -111,6 +114,11 @@ mod tests {
         };
         is_valid(&with(2));
         assert_eq!(invalid(with(3)).flaw, "sum-too-high");
+    }
+
+    #[test]
+    fn a_sum_that_is_too_high_hides_no_lost_addition() {
+        assert_eq!(invalid(after_adding([103, 1])).flaw, "sum-too-low");
     }
 
     #[test]
@@ -164,7 +172,7 @@ mod tests {
         static LIMITED: Definition = Definition {
             check: |run| {
                 let budget = &Budget { configurations: 100, ..Budget::default() };
-                check(&Run { budget, ..*run })
+                (PROPERTY.check)(&Run { budget, ..*run })
             },
             ..PROPERTY
         };

@@ -6,7 +6,7 @@
 use super::Property;
 use chaos_checker::Value;
 use chaos_node::{ACCOUNTS, BALANCES, TRANSFER};
-use chaos_property::{Definition, Operation, Run, Verdict};
+use chaos_property::{Definition, Evidence, Operation, Run, Verdict};
 use std::collections::BTreeSet;
 
 pub(crate) static PROPERTY: Definition = Definition {
@@ -20,6 +20,7 @@ pub(crate) static PROPERTY: Definition = Definition {
 };
 
 const MAX_INDETERMINATE: usize = 16;
+const CHANGED_TOTAL: &str = "changed-total";
 
 type Balances = [i128; ACCOUNTS as usize];
 
@@ -88,6 +89,13 @@ pub(super) fn covered(run: &Run<'_>) -> usize {
         .map_or(0, |ledger| ledger.certain.len())
 }
 
+/// The evidence that the last read has another total than the first, as a flaw of `constant-total`.
+pub(crate) fn wrong_final_total(run: &Run<'_>) -> Option<Evidence> {
+    let Verdict::Invalid(evidence) = check(run, &[]) else { return None };
+    (evidence.flaw == CHANGED_TOTAL)
+        .then(|| Evidence { flaw: "wrong-final-total".to_owned(), ..*evidence })
+}
+
 pub(crate) fn check(run: &Run<'_>, checks: &[Property]) -> Verdict {
     let Some(Ledger { first, last, certain, possible }) = Ledger::of(run) else {
         return Verdict::Unknown(
@@ -102,7 +110,7 @@ pub(crate) fn check(run: &Run<'_>, checks: &[Property]) -> Verdict {
     if before != after && checks.iter().all(|check| check.name() != "constant-total") {
         let summary =
             format!("the total of all balances was {before} at first, and {after} in the end");
-        return Verdict::contradicted("changed-total", summary, &[first, last]);
+        return Verdict::contradicted(CHANGED_TOTAL, summary, &[first, last]);
     } else if before != after || possible.len() > MAX_INDETERMINATE {
         return Verdict::Valid;
     }

@@ -374,8 +374,8 @@ impl<'a> Driver<'a> {
             self.watch_overtime(self.now + Nanos(1));
             return self.drain();
         } else {
-            if let Some(refusals) = self.refusals() {
-                self.record_samples(refusals);
+            if let Some(samples) = self.unserved() {
+                self.record_samples(samples);
             }
             if is_awaited && self.advance_date() {
                 return self.drain();

@@ -69,8 +69,8 @@ impl Driver<'_> {
         self.now = now;
         self.commands.clear();
         let is_unserved = matches!(self.phase, Phase::Recovery { .. } | Phase::Convergence { .. });
-        if is_unserved && let Some(refusals) = self.refusals() {
-            self.record_samples(refusals);
+        if is_unserved && let Some(samples) = self.unserved() {
+            self.record_samples(samples);
         }
         self.phase = Phase::Over;
         if self.phases.healed.is_none() {

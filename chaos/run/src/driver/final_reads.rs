@@ -37,7 +37,7 @@ impl LastResponses {
         }
     }
 
-    /// The nodes that were asked since this time, unless none of them refuses.
+    /// The nodes that were asked since this time, unless none of them refuses or has stopped responding.
     fn samples(&self, since: Nanos, absent: &[NodeId]) -> Option<Samples> {
         let mut samples = Samples::new(Stage::Reads, Nanos::MAX, since);
         for (node, last) in &self.responses {
@@ -48,9 +48,14 @@ impl LastResponses {
                 samples.after.push(Sample::new(Probe::Responds, *node, Err(String::new())));
             }
         }
+        if samples.began == Nanos::MAX {
+            samples.began = since;
+        }
         samples.settled = samples.began;
-        let refuses = |sample: &Sample| matches!(sample.outcome, Outcome::Refused { .. });
-        samples.after.iter().any(refuses).then_some(samples)
+        let explains = |sample: &Sample| {
+            sample.probe == Probe::Responds || matches!(sample.outcome, Outcome::Refused { .. })
+        };
+        samples.after.iter().any(explains).then_some(samples)
     }
 }
 
@@ -72,8 +77,8 @@ impl Driver<'_> {
         Sample { probe: Probe::Succeeds(f.to_owned()), node, outcome }
     }
 
-    /// The responses in the second half of the wait, if a node has refused then.
-    pub(super) fn refusals(&self) -> Option<Samples> {
+    /// The responses in the second half of the wait, if a node has refused or was silent then.
+    pub(super) fn unserved(&self) -> Option<Samples> {
         let since = self.now - (self.now - self.wait.since) / 2;
         self.last_responses.samples(since, &self.nemesis.drill_victims())
     }
@@ -162,11 +167,11 @@ impl Driver<'_> {
     /// A read has failed, and the reader repeats it. The run ends when the backend sees that the wait is over.
     pub(super) fn repeat_read(&mut self) {
         if self.now >= self.wait.limit() {
-            let refusals = self.refusals();
+            let samples = self.unserved();
             if self.advance_date()
-                && let Some(refusals) = refusals
+                && let Some(samples) = samples
             {
-                self.record(refusals);
+                self.record(samples);
             }
         }
         match self.backoff() {
