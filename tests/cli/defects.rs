@@ -3,6 +3,7 @@
 //! Where a campaign gives advice, the test follows it.
 
 mod evidence;
+mod hiding;
 mod limits;
 mod proxy;
 mod rules;
@@ -24,6 +25,7 @@ const BRIEF: &str = "keys: 1\nduration: 300ms\nrate: 30/s\nfaults: []";
 fn run(workload: &str, flags: &str) -> Ended {
     let home = Home::with(workload);
     home.write("store.py", include_str!("defects/store.py"));
+    home.write("store.pl", include_str!("defects/store.pl"));
     home.write("leader.py", include_str!("defects/leader.py"));
     home.write("habits.py", include_str!("defects/habits.py"));
     home.write("limits.py", include_str!("defects/limits.py"));

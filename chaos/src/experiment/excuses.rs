@@ -5,7 +5,7 @@
 //! stays violated only if its control has a verdict that does not explain it.
 
 use super::lab::{Context, Lab, Purpose};
-use super::repetition::only_boot;
+use super::repetition::{after_date_jump, only_boot};
 use super::vary::on_behalf_of;
 use super::{acceptance, jobs, known, terminal};
 use crate::check::control::{self, Refusal};
@@ -56,7 +56,8 @@ const EXCUSES: [Excuse; 9] =
 /// the [open](Case::open) failures are the program's fault, and new.
 pub(super) async fn settle(lab: &Lab, case: Case) -> (Case, Vec<Diagnostic>) {
     let mut diagnostics = Vec::new();
-    let mut case = known::after_short_wait(lab, case, &mut diagnostics).await;
+    let case = known::after_short_wait(lab, case, &mut diagnostics).await;
+    let mut case = after_date_jump(lab, case).await;
     // A known finding needs no control. An excuse resets these marks, so `accept` sets them again.
     acceptance::accept_known(lab, &mut case);
     if !case.failures.is_empty() && case.open().next().is_none() {

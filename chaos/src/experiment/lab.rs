@@ -64,6 +64,8 @@ pub enum Purpose {
     AnotherBoot,
     /// A fault has preceded the baseline, so the run gets that of a boot without faults.
     CleanBaseline,
+    /// The run failed after chaos had advanced the date, so it is repeated without that.
+    SameDate,
     /// The victims of a fault stay absent until the cluster serves without them.
     Drill,
     /// A few writes, and then a long time without a request.
@@ -359,6 +361,13 @@ impl Lab {
     pub(super) fn kept(&self) -> Vec<(Purpose, Case)> {
         let kept = |trial: &Logged| Some((trial.purpose, *trial.case.clone()?));
         self.state().log.iter().filter_map(kept).collect()
+    }
+
+    /// Drops the executions of these trials, because their failures say nothing about the program.
+    pub(super) fn discard(&self, purpose: Purpose) {
+        for logged in self.state().log.iter_mut().filter(|logged| logged.purpose == purpose) {
+            logged.case = None;
+        }
     }
 
     /// Logs a run whose verdict comes from this trial, and keeps it unless it is valid.

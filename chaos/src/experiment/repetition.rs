@@ -1,13 +1,15 @@
-//! Repeats a run whose verdict is in doubt because of the machine, of chaos's own requests, or of its boot.
+//! Repeats a run whose verdict is in doubt because of the machine, of chaos's own requests or its jump of the date, or of its boot.
 //!
-//! Such a run has no violation, so its repetition cannot hide one. The repetition has the verdict, even if it is unknown
-//! too, and the first execution is kept as a trial.
+//! Such a run has no violation that its repetition could hide. The repetition has the verdict, and the first execution is
+//! kept as a trial.
 
 use super::lab::{Lab, Purpose};
 use super::vary::{self, on_behalf_of};
 use crate::check::control::without_faults;
-use crate::check::{Property, Status, Verdict, check};
+use crate::check::{Property, Status, Verdict, ViolationKind, check};
 use crate::diagnostic::Diagnostic;
+use crate::facts::Payload;
+use crate::facts::notes::Note;
 use crate::facts::probe::{Probe, Sample, Samples, Stage, lost};
 use crate::finding::Case;
 use crate::plan::Plan;
@@ -25,6 +27,56 @@ pub(super) async fn after_stall(lab: &Lab, run: Case) -> (Case, Option<Diagnosti
         return (repetition, Some(Diagnostic::RepeatedAfterStall { runs: 1 }));
     }
     (run, None)
+}
+
+/// A failure that began after chaos had advanced the date counts if it also occurs without that jump. The control equals the
+/// run up to the jump, so it has the run's earlier violations too.
+pub(super) async fn after_date_jump(lab: &Lab, run: Case) -> Case {
+    let doubted = doubted_by_date(&run);
+    if doubted.is_empty() {
+        return run;
+    }
+    let mut plan = on_behalf_of(&run.plan, "same date", run.plan.clone());
+    plan.baseline.keeps_date = true;
+    let Some(control) = lab.execute(Purpose::SameDate, plan).await else { return run };
+    lab.discard(Purpose::SameDate);
+    let recurs = |property: Property| {
+        control.violations().any(|own| own.property == property && doubted.contains(&own.kind()))
+    };
+    if !control.violations().any(|own| recurs(own.property)) {
+        let mut unseen = Vec::from_iter(&control.failures);
+        unseen.retain(|failure| run.find(&failure.signature()).is_none());
+        lab.forget(&unseen);
+        return run;
+    }
+    // The jump may have ended a lease, for which the control waits in vain.
+    let mut waited = Vec::from_iter(control.violations().map(|own| own.property));
+    waited.retain(|property| !recurs(*property) && !run.violates(*property));
+    let reason =
+        "it holds only if chaos advances the date, which the control of another failure did not";
+    let control = control.doubting(&waited, reason, &lab.context.accepted);
+    lab.supersede(&run, &control);
+    control
+}
+
+/// The violations that do not count because they followed a jump of the date.
+fn doubted_by_date(run: &Case) -> Vec<ViolationKind> {
+    let is_jump = |payload: &Payload| {
+        matches!(payload, Payload::Note(Note::Diagnostic(Diagnostic::DateAdvanced { .. })))
+    };
+    let checks = unknown_properties(run);
+    if checks.is_empty() || !run.execution.facts.entries.iter().any(|(_, fact)| is_jump(fact)) {
+        return Vec::new();
+    }
+    let mut execution = run.execution.clone();
+    execution.facts.entries.retain(|(_, fact)| !is_jump(fact));
+    let outcomes = check(&Plan { checks, ..run.plan.clone() }, &execution, &Budget::default());
+    outcomes.iter().filter_map(|outcome| Some(outcome.violation()?.kind())).collect()
+}
+
+fn unknown_properties(run: &Case) -> Vec<Property> {
+    let unknown = run.outcomes.iter().filter(|own| matches!(own.verdict, Verdict::Unknown(_)));
+    unknown.map(|outcome| outcome.property).collect()
 }
 
 /// The same plan with the smallest baseline, if the run is unknown after most of its requests were those of the baseline.
@@ -113,8 +165,7 @@ pub fn is_only_stalled(run: &Case, world: WorldKind) -> bool {
         return false;
     }
     let is_unknown = |verdict: &Verdict| matches!(verdict, Verdict::Unknown(_));
-    let unknown = run.outcomes.iter().filter(|outcome| is_unknown(&outcome.verdict));
-    let checks: Vec<Property> = unknown.map(|outcome| outcome.property).collect();
+    let checks = unknown_properties(run);
     // No stall excuses these, and they may be slow or run a program.
     if checks.contains(&Property::INVARIANTS) || checks.contains(&Property::LINEARIZABLE) {
         return false;

@@ -58,6 +58,7 @@ pub(super) fn of(plan: &Plan, workload: &Workload) -> Baseline {
             && plan.checks.iter().any(|check| check.has(Trait::OfEachNode)),
         silence: silence(plan, workload),
         ignores_roles: false,
+        keeps_date: false,
         starts_empty: false,
         starts_upgraded: false,
         stays_recent: false,

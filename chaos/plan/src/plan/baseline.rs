@@ -73,6 +73,9 @@ pub struct Baseline {
     /// Whether faults also hit the roles that the workload spares.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub ignores_roles: bool,
+    /// Whether a long wait continues without a jump of the date, as in the control of a failure that followed one.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub keeps_date: bool,
 }
 
 /// The ways in which a node can be absent other than by a plain kill.

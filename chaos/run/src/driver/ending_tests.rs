@@ -93,6 +93,13 @@ fn an_exact_run_advances_the_date_before_it_says_never() {
 }
 
 #[test]
+fn the_control_of_a_date_jump_waits_as_long_without_it() {
+    let (mut control, lease) = (plan(false), &|_, date| healthy_if(date >= 3600));
+    control.baseline.keeps_date = true;
+    assert_eq!(result(&control, no_limits, lease), (Status::Invalid, 720));
+}
+
+#[test]
 fn the_error_from_before_the_date_jump_is_the_evidence() {
     let expires = &|_, date| {
         (Err(if date < 3600 { "stuck" } else { "token expired" }.to_owned()), Outlook::MayRecover)

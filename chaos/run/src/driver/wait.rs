@@ -266,7 +266,9 @@ impl Driver<'_> {
         if advances {
             self.wait.date = Date::Advanced(self.now);
             self.record_date_jump(false);
-            self.commands.push_back(Command::AdvanceDate(DAY));
+            if !self.plan.baseline.keeps_date {
+                self.commands.push_back(Command::AdvanceDate(DAY));
+            }
         }
         advances
     }
@@ -285,6 +287,9 @@ impl Driver<'_> {
     }
 
     fn record_date_jump(&mut self, has_helped: bool) {
+        if self.plan.baseline.keeps_date {
+            return;
+        }
         self.record(Note::Diagnostic(Diagnostic::DateAdvanced {
             stage: self.wait.stage,
             has_helped,
