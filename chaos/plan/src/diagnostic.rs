@@ -287,10 +287,10 @@ diagnostics! {
     => ("a process of the last leader has exited, so the cluster may have had no leader in the end"),
     fix: "Let its supervisor print a line that matches `steps_down` when the leader exits, or add `status`";
 
-    /// A fault was never injected, because its `when` event never occurred or it had no victim.
+    /// A fault was never injected, because its `when` event never occurred, it had no victim, or its command failed.
     Warning "fault-never-injected" FaultNeverInjected { kind: String, attempts: u64 }
     => ("`{kind}` was due {attempts} times, but was never injected"),
-    fix: "Check its `victims`, and remove a `when` whose event the nodes do not report";
+    fix: "Check its `victims`, and remove a `when` whose event the nodes do not report. A `command` must exit with 0";
 
     /// No run required a bare majority of your replicas to serve after the faults.
     Warning "no-drill" NoDrill
@@ -432,10 +432,10 @@ diagnostics! {
     => ("the accepted `{id}` says too little to be told from other crashes"),
     fix: "Let the program print its error or a stack trace, for Rust with `RUST_BACKTRACE=1`, and accept the new id";
 
-    /// A failure in `regressions.jsonl` did not recur, but its test or operations never succeeded, or `--budget` expired.
+    /// A failure in `regressions.jsonl` did not recur, but its test or operations never succeeded, its faults had no effect, or `--budget` expired.
     Warning "fix-unverified" FixUnverified { failure: String, reason: String }
     => ("the fix of `{failure}` is not verified: {reason}"),
-    fix: "Restore what is missing (that test or operation), or raise `--budget`. \
+    fix: "Restore what is missing (that test, operation or fault), or raise `--budget`. \
           If the failure no longer applies, delete it from regressions.jsonl";
 
     /// `chaos replay --verify` tried no new runs, because the counterexample is outside its campaign's folder.
