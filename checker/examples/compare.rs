@@ -4,7 +4,8 @@
 //! cargo run -p chaos-checker --example compare DIRECTORY
 //! ```
 //!
-//! The README says what the directory holds. The exit code is 1 if a verdict differs or a file cannot be read.
+//! The README says what the directory holds. The exit code is 1 if a verdict differs, a counterexample does not stand by
+//! itself, or a file cannot be read.
 #![allow(clippy::disallowed_methods, reason = "reads files")]
 
 use std::error::Error;
@@ -13,7 +14,11 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use chaos_checker::transactions::{Anomaly, Invariant, Level, Workload, check_transactions};
-use chaos_checker::{Budget, Format, History, Kind, read};
+use chaos_checker::{Budget, Format, History, Kind, Verdict, read};
+
+#[path = "../tests/common/counterexample.rs"]
+#[allow(unreachable_pub, reason = "shared with the tests")]
+mod counterexample;
 
 type Result<T> = std::result::Result<T, Box<dyn Error>>;
 
@@ -88,10 +93,13 @@ fn linearizability(path: &Path, valid: bool) -> Result<()> {
     let (format, history) = load(path)?;
     // A history without operations fits every model.
     let kind = Kind::detect(format, &history).or(history.is_empty().then_some(Kind::Register));
-    let found = kind.ok_or("no model fits")?.check(&history, &Budget::default())?;
-    match valid && found.is_valid() || !valid && found.is_invalid() {
-        true => Ok(()),
-        false => Err(format!("the published verdict is not: {found}").into()),
+    let kind = kind.ok_or("no model fits")?;
+    match kind.check(&history, &Budget::default())? {
+        Verdict::Valid(_) if valid => Ok(()),
+        Verdict::Invalid(violation) if !valid => {
+            Ok(counterexample::stands_by_itself(kind, &history, &violation)?)
+        }
+        found => Err(format!("the published verdict is not: {found}").into()),
     }
 }
 

@@ -50,7 +50,8 @@ fn sets_and_counters_are_detected_by_their_final_reads() {
         ("0 ok add -1; 1 ok final nil > 0", Some(Workload::PnCounter)),
     ] {
         assert_eq!(Workload::detect(Format::Edn, &history(script)), workload, "{script}");
-        assert_eq!(Workload::detect(Format::JsonLines, &history(script)), None, "{script}");
+        let marked = workload.filter(|_| script.contains("final"));
+        assert_eq!(Workload::detect(Format::JsonLines, &history(script)), marked, "{script}");
     }
 }
 

@@ -7,6 +7,7 @@ mod common;
 
 mod budget;
 mod consistency;
+mod counterexamples;
 mod explanations;
 mod forms;
 mod fuzz;
@@ -20,5 +21,6 @@ mod oracle;
 mod promises;
 mod recorded;
 mod rollback;
+mod ties;
 mod transactions;
 mod unknown_outcomes;

@@ -258,6 +258,7 @@ fn unknown_spellings_are_refused_with_their_rename() {
         (&with("'return'", "'latency'"), &[], "no operation has a return time"),
         (&with("'return'", "'return_ms'"), &[], "only one of `call` and `return_ms` has a unit"),
         (&with("'return':4", "'return':2"), &[], "line 2: `return` is earlier than `call`"),
+        (&with("'return':4", "'status':'ok'"), &[], "`get` succeeded but has no return time"),
         (&with("'key':'x'", "'args':['x']"), &[], "`get` has an argument in `args`"),
         (&codes, &["1=put", "0=get"], "valid"),
         ("{'op':'cas','value':[null,1],'call':1,'return':2}", &[], "whether the `cas` matched"),
@@ -313,6 +314,7 @@ fn a_drain_is_dequeues_until_the_queue_is_empty() {
         (&text(EventType::Ok, &ok("[1 2]")), &[], "returned nil"),
         (&text(EventType::Ok, &ok("[2 1 3]")), &[], "returned 2"),
         (&text(EventType::Ok, &both("[1 3]", "[2]")), &[], "valid"),
+        (&text(EventType::Ok, &both("[2]", "[3 1]")), &[], "keeps its own order"),
         (&text(EventType::Ok, &both("[1 3]", "[]")), &[], "dequeue by client"),
         (&text(EventType::Ok, &(alone(":info\t:drain\tnil") + &ok("[3]"))), &[], "valid"),
     ]);

@@ -72,7 +72,7 @@ fn corrupted(events: &[Event], names: &[&str], value: Value) -> Vec<Event> {
 fn registers_in_the_logs_of_jepsen_get_their_verdicts() {
     type Write = fn(&[Event]) -> String;
     let formats: [(Write, _, _); 2] =
-        [(etcd_log, Format::EtcdLog, Kind::CasRegister), (knossos, Format::Edn, Kind::Knossos)];
+        [(etcd_log, Format::EtcdLog, Kind::CasRegister), (knossos, Format::Edn, Kind::CasRegister)];
     for (write, format, kind) in formats {
         for seed in 0..cases(30) {
             let load = Load { operations: 100, clients: 5, keys: 1, unknown: 20 };
@@ -86,7 +86,7 @@ fn registers_in_the_logs_of_jepsen_get_their_verdicts() {
         unique_register(1, &Load { operations: 2_000, clients: 5, keys: 1, unknown: 5 });
     stale.iter_mut().for_each(make_stale(2_000));
     assert!(!is_valid(&etcd_log(&stale), (Format::EtcdLog, Kind::Register)));
-    assert!(!is_valid(&knossos(&stale), (Format::Edn, Kind::Knossos)));
+    assert!(!is_valid(&knossos(&stale), (Format::Edn, Kind::Register)));
 }
 
 #[test]

@@ -44,8 +44,48 @@ const HISTORIES: &[(&str, &str, i32, &str)] = &[
         "{:index 70, :type :ok, :process 1, :f :write, :value 2}
 {:index 71, :type :invoke, :process 2, :f :read}
 {:index 72, :type :ok, :process 2, :f :read, :value 3}",
+        64,
+        "its verdict depends on what happened before its first line",
+    ),
+    (
+        "an excerpt that needs nothing from before it",
+        "{:index 70, :type :ok, :process 1, :f :write, :value 2}
+{:index 71, :type :invoke, :process 2, :f :read}
+{:index 72, :type :ok, :process 2, :f :read, :value 2}",
         0,
         "read as an excerpt",
+    ),
+    (
+        "an excerpt of transactions",
+        "{:index 0, :type :invoke, :process 1, :f :txn, :value [[:r 1 nil] [:append 2 1]]}
+{:index 9, :type :ok, :process 1, :f :txn, :value [[:r 1 [4]] [:append 2 1]]}",
+        1,
+        "its indexes have gaps (8 missing), so it may be an excerpt",
+    ),
+    (
+        "the numbers of a data frame",
+        r#"{"index":0.0,"process":1.0,"type":"invoke","f":"write","value":1}
+{"index":1.0,"process":1,"type":"ok","f":"write","value":1}"#,
+        0,
+        ": linearizable (register, ",
+    ),
+    (
+        "two clients return and call at the same time, and one reads its own later write",
+        "client,op,value,call,return\n0,read,,0,1\n1,read,1,0,1\n1,write,1,1,2\n0,read,1,1,3\n",
+        1,
+        "client 1: write 1  [1 ns, 2 ns]  line 4",
+    ),
+    (
+        "a read before its write, without times",
+        "1\t:invoke\t:read\tnil\n1\t:ok\t:read\t1\n2\t:invoke\t:write\t1\n2\t:ok\t:write\t1\n",
+        1,
+        "returned 1 although that was only written later\n",
+    ),
+    (
+        "a client of etcd's log without a number",
+        "INFO  jepsen.util - 1\t:invoke\t:read\tnil\nINFO  jepsen.util - 1x\t:ok\t:read\t7\n",
+        64,
+        "line 2: expected the number of a process",
     ),
     (
         "an excerpt with a stale read",
@@ -80,16 +120,16 @@ const HISTORIES: &[(&str, &str, i32, &str)] = &[
 {:type :invoke, :f :read, :value [7 nil], :process 0, :index 4}
 {:type :ok, :f :read, :value [7 1], :process 0, :index 5}",
         0,
-        ": linearizable (knossos-cas-register, ",
+        ": linearizable (register, ",
     ),
     (
-        "nil is any value for Knossos",
+        "nil is no value in Jepsen's formats too",
         "{:process 0, :type :invoke, :f :write, :value 1}
 {:process 0, :type :ok, :f :write, :value 1}
 {:process 0, :type :invoke, :f :read, :value nil}
 {:process 0, :type :ok, :f :read, :value nil}",
-        0,
-        "note: a read that returned nil counts as any value, as in Knossos",
+        1,
+        "returned nil although only 1 was possible",
     ),
     (
         "a register of Jepsen holds nil at first",
@@ -435,4 +475,38 @@ fn a_report_draws_the_counterexample_or_says_that_there_is_none() {
     assert!(page.contains("<code>get x → 1</code>"), "the read is among the operations: {page}");
     let ended = home.chaos(&["check", "h.jsonl", "h.jsonl", "--html", "h.html"]).code(64);
     assert!(ended.err.contains("--html"), "{ended}");
+}
+
+#[test]
+fn a_counterexample_has_the_operations_that_establish_its_state() {
+    let home = Home::new();
+    let (first, second) = ("append, :key 1", "get, :key 1");
+    let steps = [[first, r#""a""#, "nil"], [first, r#""b""#, "nil"], [second, "nil", r#""a""#]];
+    home.write("h", &edn(&steps, "ok"));
+    let ended = home.chaos(&["check", "h", "--html", "h.html"]).code(1);
+    assert!(ended.out.contains(r#"append 1 "a"  [line 1, line 2]"#), "{ended}");
+    assert!(ended.out.contains(r#"append 1 "b"  [line 3, line 4]"#), "{ended}");
+    let page = home.read("h.html");
+    let (figure, _) = page.split_once("</svg>").expect("a figure");
+    for said in ["The initial state of key 1 was nil", "these 3 operations", ">line 6<"] {
+        assert!(figure.contains(said), "{said}: {figure}");
+    }
+}
+
+#[test]
+fn long_values_are_shown_where_they_differ() {
+    let home = Home::new();
+    for tail in [0, 60] {
+        let value = |middle: &str| format!(r#""{}{middle}{}""#, "x".repeat(70), "y".repeat(tail));
+        let (old, new) = (value("older"), value("newer"));
+        let steps = [["write", &old, "nil"], ["write", &new, "nil"], ["read", "nil", &old]];
+        home.write("h", &edn(&steps, "ok"));
+        let ended = home.chaos(&["check", "h", "--html", "h.html"]).code(1);
+        let page = home.read("h.html");
+        let (_, attempt) = page.split_once("<fieldset").expect("an attempt");
+        let (attempt, _) = attempt.split_once("</fieldset>").expect("its end");
+        for text in [&*ended.out, attempt] {
+            assert!(text.contains("xolder") && text.contains("xnewer"), "{text}");
+        }
+    }
 }

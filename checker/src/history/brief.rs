@@ -66,6 +66,17 @@ pub(crate) fn brief_word(word: &str) -> Cow<'_, str> {
     }
 }
 
+/// The text from shortly before the place where it differs from the most similar other one. `None` if that place is
+/// near its start, so that an abbreviation shows it anyway.
+#[must_use]
+pub fn from_difference<'a>(text: &str, others: impl Iterator<Item = &'a str>) -> Option<String> {
+    const BEFORE: usize = 8;
+    let equal = |other: &str| text.chars().zip(other.chars()).take_while(|(a, b)| a == b).count();
+    let equal = others.filter(|other| *other != text).map(equal).max()?;
+    let (at, _) = text.char_indices().nth(equal.checked_sub(BEFORE)?)?;
+    (equal > 2 * BEFORE).then(|| format!("…{}", &text[at..]))
+}
+
 /// Whether [`Brief`] abbreviates the text.
 pub(crate) fn is_long_text(text: &str) -> bool {
     text.char_indices().nth(LONG_TEXT).is_some()

@@ -96,16 +96,23 @@ impl<'r> Collector<'r> {
     }
 
     pub(super) fn finish(self) -> Result<History, HistoryError> {
-        let (mut is_excerpt, mut starts_late) = (false, false);
+        let (mut is_excerpt, mut starts_late, mut missing) = (false, false, 0);
         let history = match self.records {
             None => History::default(),
             Some(Records::Events(mut log)) => {
                 log.release(true)?;
-                starts_late = log.held.is_some();
+                (starts_late, missing) = (log.held.is_some(), log.indexes.missing());
                 is_excerpt = log.release_held()?;
                 log.finish()?
             }
             Some(Records::Operations(log)) => log.finish()?,
+        };
+        let history = match missing {
+            0 => history,
+            _ => history.with_note(format!(
+                "its indexes have gaps ({missing} missing), so it may be an excerpt: the missing events could \
+                 explain a violation, or hold one"
+            )),
         };
         if !history.has_real_time() {
             return Ok(history);
@@ -114,7 +121,7 @@ impl<'r> Collector<'r> {
             history.in_each_reading(|one| super::drain::expand(super::independent::split(one)));
         Ok(match (is_excerpt, starts_late) {
             (true, _) => excerpt::with_earlier_state(history),
-            (false, true) => history.with_note("its first indexes are missing: if it is an excerpt, give its state with `--initial`".to_owned()),
+            (false, true) => history.with_note("its first indexes are missing, so it may be an excerpt. For registers or keys, `--initial` gives the earlier state".to_owned()),
             (false, false) => history,
         })
     }
@@ -143,8 +150,28 @@ impl IgnoredFields {
     }
 }
 
+/// The indexes that the events of a file have.
+#[derive(Debug, Default)]
+struct Indexes {
+    /// The lowest and the highest.
+    range: Option<(u64, u64)>,
+    count: u64,
+}
+
+impl Indexes {
+    fn add(&mut self, index: u64) {
+        let (low, high) = self.range.unwrap_or((index, index));
+        (self.range, self.count) = (Some((low.min(index), high.max(index))), self.count + 1);
+    }
+
+    fn missing(&self) -> u64 {
+        self.range.map_or(0, |(low, high)| (high - low).saturating_sub(self.count - 1))
+    }
+}
+
 #[derive(Debug)]
 struct EventLog {
+    indexes: Indexes,
     ignored: IgnoredFields,
     clerk: Clerk,
     queue: Queue,
@@ -166,6 +193,7 @@ impl EventLog {
     fn new(is_strict: bool) -> EventLog {
         EventLog {
             clerk: if is_strict { Clerk::strict() } else { Clerk::default() },
+            indexes: Indexes::default(),
             ignored: IgnoredFields::default(),
             queue: Queue::default(),
             builder: HistoryBuilder::with_any_times(),
@@ -198,6 +226,9 @@ impl EventLog {
             }
         }
         let (index, time) = (record.index, record.time);
+        if let Some(index) = index {
+            self.indexes.add(index);
+        }
         if !std::mem::replace(&mut self.has_begun, true) && index > Some(1) {
             self.held = Some(Vec::new());
         }

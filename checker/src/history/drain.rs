@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use super::timeline::arrange;
-use super::{History, Operation, Outcome, Value};
+use super::{History, Operation, Outcome, Precedence, Value};
 
 /// Replaces each `drain` of a queue with dequeues.
 pub(super) fn expand(history: History) -> History {
@@ -13,7 +13,9 @@ pub(super) fn expand(history: History) -> History {
         return history;
     }
     let mut left = left_over(all);
-    let (mut operations, mut events, mut overlaps) = (Vec::new(), Vec::new(), false);
+    let (mut operations, mut events, mut precedences) = (Vec::new(), Vec::new(), Vec::new());
+    // The numbers of the operations that each one becomes.
+    let mut ranges = Vec::with_capacity(all.len());
     for one in all {
         let results = match one.outcome {
             _ if !is_drain(one) => None,
@@ -23,13 +25,18 @@ pub(super) fn expand(history: History) -> History {
             Outcome::Info => Some(vec![Value::Nil; left.remove(&one.key).unwrap_or(0)]),
         };
         // If nothing happens meanwhile, the dequeues can follow each other. Otherwise that would also order them
-        // among the other operations, which the file does not.
+        // among the other operations, which the file does not, so only precedences order them.
         let is_alone = one.complete_index == Some(one.invoke_index + 1);
-        overlaps |= !is_alone && results.is_some() && !drained(one).is_empty();
         let dequeue =
             |output| Operation { f: "dequeue".into(), input: Value::Nil, output, ..one.clone() };
         let parts =
             results.map_or_else(|| vec![one.clone()], |all| all.into_iter().map(dequeue).collect());
+        let range = operations.len()..operations.len() + parts.len();
+        if one.outcome == Outcome::Ok {
+            let later = range.clone().skip(1);
+            precedences.extend(later.map(|second| Precedence { first: second - 1, second }));
+        }
+        ranges.push(range);
         for part in parts {
             let number = operations.len();
             events.push((one.invoke_index, number, false));
@@ -40,13 +47,11 @@ pub(super) fn expand(history: History) -> History {
     }
     events.sort_unstable();
     let events = events.into_iter().map(|(_, number, is_return)| (number, is_return));
-    let expanded = history.with_operations_of(arrange(operations, events));
-    match overlaps {
-        true => expanded.with_note(
-            "the order within a `drain` that overlaps other operations is not checked".to_owned(),
-        ),
-        false => expanded,
+    for Precedence { first, second } in history.precedences() {
+        let first = ranges[*first].end - 1;
+        precedences.extend(ranges[*second].clone().map(|second| Precedence { first, second }));
     }
+    history.with_operations_of(arrange(operations, events, &precedences))
 }
 
 fn is_drain(one: &Operation) -> bool {

@@ -41,7 +41,14 @@ fn event(line: &str, index: u64) -> Result<Option<Event>, Malformed> {
     let mut word =
         |expected| words.next().ok_or_else(|| Malformed::expected(expected, "the end of the line"));
     let process = word("a process")?;
-    let Ok(process) = process.parse() else { return Ok(None) };
+    let Ok(process) = process.parse() else {
+        // The logger also has the lines of the nemesis, and messages.
+        let is_of_client = matches!(words.next(), Some(":invoke" | ":ok" | ":fail"));
+        return match is_of_client && process != ":nemesis" {
+            true => Err(Malformed::unexpected("the number of a process", process)),
+            false => Ok(None),
+        };
+    };
     let (kind, f) = (word("a type")?, word("an operation")?);
     let argument: Vec<&str> = words.collect();
     let (kind, value) = outcome(kind, f, &argument)?;

@@ -1,10 +1,10 @@
 //! Reads the excerpt of a longer history of registers, which begins within an operation.
 //!
 //! What happened before it is unknown. So each value that it cannot explain gets a write with an unknown outcome, which
-//! began before its first line.
+//! began before its first line. Those writes are a guess, so the history without them is its alternative.
 
 use super::pairing::Moment;
-use super::{Event, EventType, History, Nanos, Operation, Outcome, Value};
+use super::{Event, EventType, History, Lines, Nanos, Operation, Outcome, Value};
 use std::collections::{BTreeMap, BTreeSet};
 
 const READS: [&str; 2] = ["read", "get"];
@@ -80,6 +80,7 @@ pub(super) fn with_earlier_state(history: History) -> History {
                 input: seen.clone(),
                 output: Value::Nil,
                 found: None,
+                lines: Lines::default(),
                 ..one.clone()
             });
         }
@@ -92,7 +93,12 @@ pub(super) fn with_earlier_state(history: History) -> History {
             super::Brief(&first.input)
         );
     }
-    prepend(history, writes).with_note(note)
+    if writes.is_empty() {
+        return history.with_note(note);
+    }
+    let question = "it begins within an operation, and its verdict depends on what happened before its first line: \
+        check the whole history, or give the earlier state with `--initial`";
+    prepend(history.clone(), writes).with_note(note).with_alternative(history, question.to_owned())
 }
 
 fn prepend(history: History, mut all: Vec<Operation>) -> History {

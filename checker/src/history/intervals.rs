@@ -29,7 +29,7 @@ pub(super) fn read(mut source: impl BufRead, renames: &Renames) -> Result<Histor
         if text.is_empty() || text.starts_with('#') {
             continue;
         }
-        let interval = interval(text, intervals.len() as u64, renames).map_err(malformed)?;
+        let interval = interval(text, line, intervals.len() as u64, renames).map_err(malformed)?;
         if let Some(ret) = interval.end.filter(|end| *end < interval.start) {
             let reason = Dishonest::ReturnBeforeCall { call: interval.start, ret };
             return Err(HistoryError::Dishonest { line, reason });
@@ -39,7 +39,7 @@ pub(super) fn read(mut source: impl BufRead, renames: &Renames) -> Result<Histor
     Ok(history(intervals))
 }
 
-fn interval(text: &str, process: u64, renames: &Renames) -> Result<Whole, Malformed> {
+fn interval(text: &str, line: u64, process: u64, renames: &Renames) -> Result<Whole, Malformed> {
     let words: Vec<&str> = text.split_ascii_whitespace().collect();
     let (f, value, start, end) = match words[..] {
         [f, value, start, end] => (f, value, start, end),
@@ -56,7 +56,7 @@ fn interval(text: &str, process: u64, renames: &Renames) -> Result<Whole, Malfor
         value if returns_value => (Value::Nil, value),
         value => (value.clone(), value),
     };
-    Ok(Whole { process, f: f.into(), key: None, input, output, start, end })
+    Ok(Whole { line, process, f: f.into(), key: None, input, output, start, end })
 }
 
 #[cfg(test)]

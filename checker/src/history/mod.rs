@@ -41,6 +41,8 @@ mod value;
 mod vocabulary;
 mod whole;
 
+#[doc(hidden)]
+pub use brief::from_difference;
 pub(crate) use brief::{Bare, Brief, brief_elements, brief_word, is_long_list, is_long_text};
 pub use error::{Dishonest, HistoryError, Malformed};
 pub use etcd::read_etcd_log;
@@ -50,9 +52,9 @@ pub use intervals::read_intervals;
 pub use jepsen::{read_edn, read_json};
 pub use jsonl::{Events, read_jsonl, write_jsonl};
 pub(crate) use number::is_decimal;
-pub(crate) use operation::{Answer, By};
+pub(crate) use operation::{Answer, By, Lines};
 pub use operation::{Operation, Outcome};
 pub use pairing::{History, HistoryBuilder};
-pub(crate) use pairing::{Moment, Order};
+pub(crate) use pairing::{Moment, Order, Precedence};
 pub use renames::{RenameError, Renames};
 pub use value::{Text, Value};

@@ -68,6 +68,31 @@ pub struct Operation {
     pub(crate) is_final: bool,
     #[serde(skip)]
     pub(crate) found: Option<bool>,
+    #[serde(skip)]
+    pub(crate) lines: Lines,
+}
+
+/// The lines of a file that hold the call and the completion of an operation, from 1; 0 if there is none.
+#[derive(Clone, Copy, Debug, Default, Eq)]
+pub(crate) struct Lines {
+    pub(super) call: u32,
+    pub(super) end: u32,
+    /// Whether the events of the file have a line each, in their order.
+    pub(super) give_order: bool,
+}
+
+impl Lines {
+    /// The line of a record that holds a whole operation.
+    pub(super) fn of_record(line: u64) -> Lines {
+        Lines { call: u32::try_from(line).unwrap_or(0), ..Lines::default() }
+    }
+}
+
+/// An operation is the same wherever a file has it.
+impl PartialEq for Lines {
+    fn eq(&self, _: &Lines) -> bool {
+        true
+    }
 }
 
 impl Operation {
@@ -94,6 +119,7 @@ impl Operation {
             is_bare: false,
             is_final: false,
             found: None,
+            lines: Lines::default(),
         }
     }
 
@@ -134,15 +160,42 @@ impl Operation {
         }
     }
 
-    /// When it was called and when it returned. In histories without times, these are the numbers of the events.
-    pub(crate) fn span(&self) -> (String, Option<String>) {
-        let is_timed = [Some(self.call), self.ret].iter().flatten().any(|time| time.0 > 0);
-        let moment = |time: Nanos, event: u64| match is_timed {
+    /// When it was called and when it returned. Without times, these are lines of its file or numbers of events.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn span(&self) -> (String, Option<String>) {
+        let moment = |time: Nanos, line: u32, event: u64| match self.is_timed() {
             true => time.to_string(),
+            false if self.lines.give_order => format!("line {line}"),
             false => format!("event {event}"),
         };
-        let ret = self.ret.zip(self.complete_index).map(|(time, event)| moment(time, event));
-        (moment(self.call, self.invoke_index), ret)
+        let ret = self.ret.zip(self.complete_index);
+        let ret = ret.map(|(time, event)| moment(time, self.lines.end, event));
+        (moment(self.call, self.lines.call, self.invoke_index), ret)
+    }
+
+    /// Where its file has it, such as `lines 3 and 5`, unless its [span](Operation::span) says so.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn place_in_file(&self) -> Option<String> {
+        let Lines { call, end, give_order } = self.lines;
+        if call == 0 || give_order && !self.is_timed() {
+            None
+        } else if end == 0 || end == call {
+            Some(format!("line {call}"))
+        } else {
+            Some(format!("lines {call} and {end}"))
+        }
+    }
+
+    fn is_timed(&self) -> bool {
+        [Some(self.call), self.ret].iter().flatten().any(|time| time.0 > 0)
+    }
+
+    /// Its argument and its result, with the two values of a pair apart.
+    pub(crate) fn values(&self) -> impl Iterator<Item = &Value> {
+        let pair = self.input.as_list().filter(|_| self.f == "cas");
+        pair.unwrap_or(std::slice::from_ref(&self.input)).iter().chain([&self.output])
     }
 
     /// Whether the result is worth showing: a write, for example, returns nil or its own argument.

@@ -11,7 +11,7 @@ use super::record::{Client, Fields, NAMED};
 use super::renames::{Renames, flag};
 use super::timeline::{Timed, sort};
 use super::vocabulary::{Status, reads, writes};
-use super::{History, HistoryError, Malformed, Nanos, Operation, Outcome, Text, Value};
+use super::{History, HistoryError, Lines, Malformed, Nanos, Operation, Outcome, Text, Value};
 
 #[derive(Debug, Default)]
 pub(super) struct OperationLog {
@@ -68,6 +68,7 @@ impl OperationLog {
             is_bare: false,
             is_final: false,
             found: record.found,
+            lines: Lines::of_record(line),
         };
         let ret = ret.filter(|_| outcome != Outcome::Info).map(|ret| ret.ticks);
         self.all.push(Timed { operation, call: call.ticks, ret });

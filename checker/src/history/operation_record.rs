@@ -119,6 +119,11 @@ impl OperationRecord {
             let fix = "add the field `applied`, true or false";
             return Err(Malformed::unclear("nothing says whether the `cas` matched", fix));
         }
+        if ret.is_none() && status == Status::Ok && stated.is_some() && (reads(&f) || f == "cas") {
+            let problem =
+                format!("`{f}` succeeded but has no return time, so its result cannot be checked");
+            return Err(Malformed::unclear(problem, "add its time as the field `return`"));
+        }
         let refused = Value::Bool(false);
         let (outcome, output) = match status {
             Status::Fail => (Outcome::Fail, Value::Nil),

@@ -28,12 +28,14 @@ pub(super) fn read_operations(source: impl BufRead) -> Result<History, HistoryEr
     saved.iter().for_each(|(_, operation)| reader.look(operation));
     for (line, operation) in &saved {
         let expected = "an operation with ClientId, Input, Call, Output and Return";
-        reader.operation(operation).ok_or_else(|| {
+        reader.operation(*line, operation).ok_or_else(|| {
             let reason = Malformed::expected(expected, "another one");
             HistoryError::Malformed { line: *line, reason }
         })?;
     }
-    Ok(whole::history(reader.operations))
+    let note =
+        "each key is checked alone: revisions, leases and the atomicity of transactions are not";
+    Ok(whole::history(reader.operations).with_note(note.to_owned()))
 }
 
 #[derive(Default)]
@@ -73,9 +75,10 @@ impl<'f> Reader<'f> {
         }
     }
 
-    fn operation(&mut self, operation: &'f Form) -> Option<()> {
+    fn operation(&mut self, line: u64, operation: &'f Form) -> Option<()> {
         let (input, output) = (operation.get("Input")?, operation.get("Output")?);
         let whole = Whole {
+            line,
             process: u64::try_from(number(operation, "ClientId")).ok()?,
             f: "get".into(),
             key: None,

@@ -2,7 +2,7 @@
 
 use rustc_hash::FxHashMap;
 
-use super::{Dishonest, Event, EventType, HistoryError, Nanos, Operation, Outcome, Text};
+use super::{Dishonest, Event, EventType, HistoryError, Lines, Nanos, Operation, Outcome, Text};
 
 /// The most events for which room is reserved in advance.
 const MOST_ROOM: usize = 1 << 16;
@@ -32,6 +32,14 @@ impl Moment {
     }
 }
 
+/// Two operations, by their numbers, of which the first succeeded and took effect before the second, although they
+/// overlap in the order of events. The first was called first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Precedence {
+    pub(crate) first: usize,
+    pub(crate) second: usize,
+}
+
 /// A well-formed history: operations in the order of their calls.
 ///
 /// ```
@@ -58,6 +66,8 @@ impl Moment {
 pub struct History {
     operations: Vec<Operation>,
     moments: Vec<Moment>,
+    /// What the file says about the order besides, and no single order of events can express.
+    precedences: Vec<Precedence>,
     without_time: bool,
     notes: Vec<String>,
     alternative: Option<Box<(History, String)>>,
@@ -73,8 +83,8 @@ impl History {
         let room = events.size_hint().1.unwrap_or_default().min(MOST_ROOM);
         builder.history.operations.reserve(room.div_ceil(2));
         builder.history.moments.reserve(room);
-        for (number, event) in (1..).zip(events) {
-            builder.push(number, event)?;
+        for (line, event) in (1..).zip(events) {
+            builder.take(0, event).map_err(|reason| HistoryError::Dishonest { line, reason })?;
         }
         Ok(builder.finish())
     }
@@ -107,7 +117,12 @@ impl History {
     }
 
     pub(super) fn with_operations_of(self, other: History) -> History {
-        History { operations: other.operations, moments: other.moments, ..self }
+        let History { operations, moments, precedences, .. } = other;
+        History { operations, moments, precedences, ..self }
+    }
+
+    pub(super) fn with_precedences(self, precedences: Vec<Precedence>) -> History {
+        History { precedences, ..self }
     }
 
     pub(super) fn with_note(mut self, note: String) -> History {
@@ -172,6 +187,19 @@ impl History {
     pub(crate) fn moments(&self) -> &[Moment] {
         &self.moments
     }
+
+    pub(crate) fn precedences(&self) -> &[Precedence] {
+        &self.precedences
+    }
+
+    /// For each operation, those that a precedence puts before it.
+    pub(crate) fn predecessors(&self) -> Vec<Vec<usize>> {
+        let mut earlier = vec![Vec::new(); self.len()];
+        for &Precedence { first, second } in &self.precedences {
+            earlier[second].push(first);
+        }
+        earlier
+    }
 }
 
 /// Builds a [`History`] event by event.
@@ -184,6 +212,9 @@ pub struct HistoryBuilder {
     clients: FxHashMap<u64, Text>,
     events: u64,
     order: Order,
+    /// The line of the last event, and whether an event did not have a later line than the one before it.
+    line: u32,
+    has_unordered_lines: bool,
 }
 
 impl HistoryBuilder {
@@ -208,12 +239,13 @@ impl HistoryBuilder {
         self.history.is_empty()
     }
 
-    /// Adds the next event; `line` is its line in the file, for errors.
+    /// Adds the next event; `line` is its line in the file, for errors and counterexamples.
     ///
     /// # Errors
     /// [`HistoryError::Dishonest`] if it contradicts the events before it.
     pub fn push(&mut self, line: u64, event: Event) -> Result<(), HistoryError> {
-        self.take(event).map_err(|reason| HistoryError::Dishonest { line, reason })
+        let taken = self.take(u32::try_from(line).unwrap_or(0), event);
+        taken.map_err(|reason| HistoryError::Dishonest { line, reason })
     }
 
     /// Counts an event that is left out, so that the others keep their positions.
@@ -229,11 +261,17 @@ impl HistoryBuilder {
     /// Returns the history. Operations without a completion have an unknown outcome.
     #[must_use]
     pub fn finish(self) -> History {
-        self.history
+        if self.has_unordered_lines {
+            return self.history;
+        }
+        self.history.map(|operation| operation.lines.give_order = true)
     }
 
-    fn take(&mut self, event: Event) -> Result<(), Dishonest> {
+    /// `line` is 0 for an event that comes from no file.
+    fn take(&mut self, line: u32, event: Event) -> Result<(), Dishonest> {
         self.order.check(&event)?;
+        self.has_unordered_lines |= line <= self.line;
+        self.line = line;
         match event.kind {
             EventType::Invoke => self.invoke(event)?,
             EventType::Ok | EventType::Fail | EventType::Info => self.complete(event)?,
@@ -254,7 +292,9 @@ impl HistoryBuilder {
         let f = self.names.share(&event.f);
         self.history.moments.push(Moment::call(number));
         let client = self.clients.get(&event.process).cloned();
-        self.history.operations.push(Operation::invoked(event, f, client, self.events));
+        let (operation, lines) =
+            (Operation::invoked(event, f, client, self.events), Lines::of_record(self.line.into()));
+        self.history.operations.push(Operation { lines, ..operation });
         Ok(())
     }
 
@@ -268,6 +308,7 @@ impl HistoryBuilder {
             self.history.moments.push(Moment::ret(number));
         }
         operation.complete(event, self.events);
+        operation.lines.end = self.line;
         Ok(())
     }
 }

@@ -213,10 +213,16 @@ fn natural(expected: &'static str, form: &Form) -> Result<Option<u64>, Malformed
             u64::try_from(*number).map(Some).map_err(|_| refuse(&number.to_string()))
         }
         Form::Text(text) | Form::Other(text) => {
-            text.trim().parse().map(Some).map_err(|_| refuse(text))
+            whole_number(text).map(Some).ok_or_else(|| refuse(text))
         }
         other => Err(Malformed::expected(expected, other.kind())),
     }
+}
+
+/// Data frames write the number 1 as `1.0` if its column has a gap. `1.10` is no whole number, and may be a name.
+fn whole_number(text: &str) -> Option<u64> {
+    let text = text.trim();
+    text.strip_suffix(".0").unwrap_or(text).parse().ok()
 }
 
 fn time(form: &Form, unit: Option<u8>) -> Result<Option<Stamp>, Malformed> {
@@ -231,7 +237,7 @@ fn time(form: &Form, unit: Option<u8>) -> Result<Option<Stamp>, Malformed> {
 pub(super) fn client(form: Form) -> Result<Option<Client>, Malformed> {
     const EXPECTED: &str = "a `process`: a number from 0, or a name";
     Ok(match form {
-        Form::Text(name) | Form::Keyword(name) if name.trim().parse::<u64>().is_err() => {
+        Form::Text(name) | Form::Keyword(name) if whole_number(&name).is_none() => {
             Some(Client::Name(name))
         }
         other => natural(EXPECTED, &other)?.map(Client::Number),

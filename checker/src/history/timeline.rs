@@ -2,12 +2,12 @@
 //!
 //! Equal times of different clients prove no order, so those operations are concurrent, as in Porcupine. A client's
 //! own operations keep their order. If several clients return and call at the same time, a single order of events
-//! can express that for only one of them; the history then gets a note.
+//! can express that for only one of them. The order of the others becomes [`Precedence`]s.
 
 use std::collections::BTreeMap;
 
 use super::number::{Scale, Stamp};
-use super::{History, HistoryError, Malformed, Moment, Operation, Outcome};
+use super::{History, HistoryError, Malformed, Moment, Operation, Outcome, Precedence};
 
 /// An operation with the ticks of its call and of its return. One of unknown outcome has no return.
 #[derive(Clone, Debug)]
@@ -31,7 +31,7 @@ pub(super) fn sort(mut all: Vec<Timed>) -> History {
         *unsorted.entry(timed.operation.process).or_default() |= before > Some(timed.span());
     }
     all.sort_by_key(Timed::span);
-    let (owners, tied) = owners_of_ties(&all, &unsorted);
+    let (owners, ties) = ties(&all, &unsorted);
     let mut events = Vec::with_capacity(2 * all.len());
     for (number, timed) in all.iter().enumerate() {
         let (call, ret) = timed.span();
@@ -43,56 +43,70 @@ pub(super) fn sort(mut all: Vec<Timed>) -> History {
     events.sort_unstable();
     let events = events.into_iter().map(|(_, _, number, is_return)| (number, is_return));
     let is_instant = unsorted.len() > 1 && events_are_simultaneous(&all);
-    let history = arrange(all.into_iter().map(|timed| timed.operation).collect(), events);
-    match tied {
-        0 if is_instant => history.with_note(
-            "all calls and returns have the same time, so the clients' operations can be in any order: record finer times"
-                .to_owned(),
-        ),
-        0 => history,
-        _ => history.with_note(format!(
-            "the clock is too coarse to order {tied} of the operations after the previous one of \
-             the same client, so a violation between them would be missed: record finer times"
-        )),
+    let history = arrange(all.into_iter().map(|timed| timed.operation).collect(), events, &ties);
+    if !is_instant {
+        return history;
     }
+    history.with_note(
+        "all calls and returns have the same time, so only each client's own order is checked: record finer times"
+            .to_owned(),
+    )
 }
 
 fn events_are_simultaneous(all: &[Timed]) -> bool {
     all.iter().all(|timed| timed.span() == (all[0].call, all[0].call))
 }
 
-/// For each time at which a client returns and calls again, the client that keeps its order; and how often another
-/// one loses it.
-fn owners_of_ties(all: &[Timed], unsorted: &BTreeMap<u64, bool>) -> (BTreeMap<i128, u64>, usize) {
-    let mut clients = BTreeMap::<u64, Vec<&Timed>>::new();
-    all.iter().for_each(|timed| clients.entry(timed.operation.process).or_default().push(timed));
-    let mut ties = Vec::new();
+/// The operations that a client called at the time at which its previous one returned. For each of these times, also
+/// the client whose order the events express.
+fn ties(all: &[Timed], unsorted: &BTreeMap<u64, bool>) -> (BTreeMap<i128, u64>, Vec<Precedence>) {
+    let mut clients = BTreeMap::<u64, Vec<usize>>::new();
+    for (number, timed) in all.iter().enumerate() {
+        clients.entry(timed.operation.process).or_default().push(number);
+    }
+    let (mut ties, mut claims) = (Vec::new(), Vec::new());
     for (process, own) in &clients {
-        let pairs = || own.iter().zip(&own[1..]);
-        // Threads may share the name of a client.
-        let overlaps = pairs().any(|(one, next)| one.span().1 > next.call);
+        let pairs = || own.iter().zip(&own[1..]).map(|(one, next)| (&all[*one], &all[*next]));
+        // Threads that share the name of a client have no order of their own.
+        if pairs().any(|(one, next)| one.span().1 > next.call) {
+            continue;
+        }
+        // Only the lines can order operations that begin and end at the same time.
         let is_shuffled = unsorted[process] && pairs().any(|(one, next)| one.span() == next.span());
-        if !overlaps && !is_shuffled {
-            let tied = pairs().filter(|(one, next)| one.ret == Some(next.call));
-            ties.extend(
-                tied.map(|(one, next)| {
-                    (one.operation.key != next.operation.key, next.call, *process)
-                }),
-            );
+        let mut previous: Vec<usize> = Vec::new();
+        for alike in own.chunk_by(|one, next| is_shuffled && all[*one].span() == all[*next].span())
+        {
+            for &second in alike {
+                let next = &all[second];
+                for &first in previous.iter().filter(|first| all[**first].ret == Some(next.call)) {
+                    ties.push(Precedence { first, second });
+                    if !is_shuffled {
+                        let is_other_key = all[first].operation.key != next.operation.key;
+                        claims.push((is_other_key, next.call, *process));
+                    }
+                }
+            }
+            let succeeded = |number: &usize| all[*number].operation.outcome == Outcome::Ok;
+            if alike.iter().any(succeeded) {
+                previous = alike.iter().copied().filter(succeeded).collect();
+            }
         }
     }
     // The order of operations on the same key matters most.
-    ties.sort_unstable();
+    claims.sort_unstable();
     let mut owners = BTreeMap::new();
-    let lost = ties.iter().filter(|(_, time, own)| owners.entry(*time).or_insert(*own) != own);
-    let lost = lost.count();
-    (owners, lost)
+    for (_, time, process) in claims {
+        owners.entry(time).or_insert(process);
+    }
+    (owners, ties)
 }
 
-/// The history in which the operations are called (`false`) and return (`true`) in this order.
+/// The history in which the operations are called (`false`) and return (`true`) in this order. It keeps the
+/// precedences that this order does not express.
 pub(super) fn arrange(
     mut operations: Vec<Operation>,
     events: impl IntoIterator<Item = (usize, bool)>,
+    precedences: &[Precedence],
 ) -> History {
     let (mut places, mut called, mut moments) = (vec![0; operations.len()], 0, Vec::new());
     for (index, (number, is_return)) in (0..).zip(events) {
@@ -106,8 +120,15 @@ pub(super) fn arrange(
             (places[number], called) = (called, called + 1);
         }
     }
+    let mut others = Vec::new();
+    for &Precedence { first, second } in precedences {
+        let (earlier, later) = (&operations[first], &operations[second]);
+        if later.outcome != Outcome::Fail && earlier.complete_index > Some(later.invoke_index) {
+            others.push(Precedence { first: places[first], second: places[second] });
+        }
+    }
     operations.sort_unstable_by_key(|operation| operation.invoke_index);
-    History::of(operations, moments)
+    History::of(operations, moments).with_precedences(others)
 }
 
 /// The times of the events of a file without indexes.

@@ -1,9 +1,10 @@
 //! Operations that a file has as a whole, with a start and an end, in any order.
 
-use super::{History, Moment, Nanos, Operation, Outcome, Text, Value};
+use super::{History, Lines, Moment, Nanos, Operation, Outcome, Text, Value};
 
 #[derive(Clone, Debug)]
 pub(super) struct Whole {
+    pub(super) line: u64,
     pub(super) process: u64,
     pub(super) f: Text,
     pub(super) key: Option<Value>,
@@ -44,6 +45,7 @@ pub(super) fn history(mut wholes: Vec<Whole>) -> History {
         is_bare: false,
         is_final: false,
         found: None,
+        lines: Lines::of_record(whole.line),
     };
     let mut operations: Vec<Operation> = wholes.into_iter().map(operation).collect();
     for (index, (_, rank, number)) in (0..).zip(&moments) {

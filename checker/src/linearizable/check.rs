@@ -9,7 +9,7 @@ use super::search::partition::{Partition, split_until};
 use super::search::passes::{Death, End, MOST_SLOTS};
 use super::search::space::Space;
 use super::story::explain::explain;
-use super::{Reason, Unknown, Valid, Verdict, schedule};
+use super::{Reason, Unknown, Valid, Verdict, precedences, schedule};
 use crate::history::History;
 use crate::rules::{NotInModel, Rules};
 
@@ -83,7 +83,13 @@ pub(crate) fn check_in(
     history: &History,
     budget: &Budget<'_>,
 ) -> Result<Verdict, NotInModel> {
-    budget.spend(|budget| judge(space, history, budget))
+    budget.spend(|budget| {
+        let verdict = judge(space, history, budget)?;
+        if !verdict.is_valid() || history.precedences().is_empty() {
+            return Ok(verdict);
+        }
+        Ok(precedences::objection(space, history, budget)?.unwrap_or(verdict))
+    })
 }
 
 fn judge(space: &Space<'_>, history: &History, budget: &Budget<'_>) -> Result<Verdict, NotInModel> {

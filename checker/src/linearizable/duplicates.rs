@@ -6,8 +6,8 @@
 
 use rustc_hash::FxHashMap;
 
+use super::Violation;
 use super::story::violation::{At, Deed};
-use super::{Cause, Retold, Violation};
 use crate::history::{Brief, By, History, Operation, Outcome, Value};
 
 /// Which adds can explain a read.
@@ -67,12 +67,7 @@ impl<'h> Duplicate<'h> {
     }
 
     pub(super) fn violation(&self) -> Violation {
-        violation(self.sentence(), self.read, self.operations(), EMPTY)
-    }
-
-    /// No order of the operations matters, so there are no attempts.
-    pub(super) fn retold(&self) -> Retold {
-        Retold { operations: self.operations(), start: Some(EMPTY.into()), attempts: Vec::new() }
+        Violation::plain(self.sentence(), self.read, self.operations(), EMPTY)
     }
 
     fn operations(&self) -> Vec<Operation> {
@@ -111,28 +106,8 @@ pub(super) fn same_id(history: &History, found: &Violation) -> Option<Violation>
     } else {
         format!("{} and {} both received id {id}", By(one), By(other))
     };
-    let restated = violation(sentence, second, both, "no ids");
+    let restated = Violation::plain(sentence, second, both, "no ids");
     Some(Violation { key: found.key.clone(), cause: found.cause, ..restated })
-}
-
-fn violation(
-    sentence: String,
-    blamed: &Operation,
-    counterexample: Vec<Operation>,
-    start: &str,
-) -> Violation {
-    Violation {
-        key: blamed.key.clone(),
-        sentence,
-        cause: Cause::Impossible,
-        operation: blamed.clone(),
-        needed: None,
-        states: Vec::new(),
-        producers: Vec::new(),
-        counterexample,
-        left_out: 0,
-        start: start.to_owned(),
-    }
 }
 
 #[cfg(test)]

@@ -110,7 +110,7 @@ impl Kind {
         }
     }
 
-    /// Suggests a model for a history, from its operations and its format. `None` if the operations or their
+    /// Suggests a model for a history, from its operations. `None` if the operations or their
     /// results fit no model.
     #[must_use]
     pub fn detect(format: Format, history: &History) -> Option<Kind> {
@@ -196,7 +196,7 @@ impl Kind {
     ) -> Result<Option<Retold>, NotInModel> {
         let duplicate = self.duplicate(history, Adds::Earlier)?;
         if let Some(duplicate) = duplicate.filter(|duplicate| duplicate.key() == key) {
-            return Ok(Some(duplicate.retold()));
+            return Ok(Some(duplicate.violation().retold()));
         }
         self.with_checked_deletes(None, history, |space| retell_in(&space, history, key, budget))
     }
@@ -398,17 +398,15 @@ impl Traits {
         self.names.iter().any(|name| name == f)
     }
 
-    /// Suggests a model for a history in this format.
+    /// Suggests a model. It is the same in every format, so that the format cannot change a verdict.
     #[must_use]
-    pub fn suggest(&self, format: Format) -> Option<Kind> {
+    pub fn suggest(&self, _format: Format) -> Option<Kind> {
         let has = |f: &str| self.has(f);
         let any = |names: &[&str]| names.iter().any(|f| has(f));
-        let is_jepsens = matches!(format, Format::Edn | Format::HistoryTxt);
         match () {
             () if any(&["create", "stat"]) => Some(Kind::Namespace),
             () if has("propose") => Some(Kind::Consensus),
             () if any(&["get", "put", "delete"]) => Some(self.kv()),
-            () if has("cas") && is_jepsens => Some(Kind::Knossos),
             () if has("cas") => Some(Kind::CasRegister),
             () if any(&["enqueue", "dequeue", "enq", "deq"]) => Some(Kind::Queue),
             () if any(&["push", "pop"]) => Some(Kind::Stack),
@@ -421,7 +419,6 @@ impl Traits {
             () if has("add") => Some(Kind::Counter),
             () if has("append") && has("read") => Some(Kind::Log),
             () if has("append") => Some(self.kv()),
-            () if any(&["read", "write"]) && is_jepsens => Some(Kind::Knossos),
             () if any(&["read", "write"]) => Some(Kind::Register),
             () => None,
         }

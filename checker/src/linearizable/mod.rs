@@ -24,13 +24,16 @@
 //!    operations need. `guess` follows only a few configurations, because a valid history mostly has many
 //!    linearizations; the question itself is NP-complete (Gibbons & Korach, *Testing shared memories*, 1997).
 //! 4. `story` turns a failed search into a [`Violation`]: `blame` finds the operation at fault, `elements` leaves
-//!    out what a set or log contains besides, `minimise` finds a small counterexample, `orders` the attempts to
-//!    order it, `retell` shows them.
+//!    out what a set or log contains besides, `minimise` finds a small counterexample, `ground` adds the operations
+//!    that establish its state, `orders` finds the attempts to order it, and `retell` shows them.
+//! 5. If the file says more about the order than its events can, as with tied timestamps, `precedences` checks a valid
+//!    history again with that.
 
 mod check;
 mod duplicates;
 mod kind;
 mod online;
+mod precedences;
 mod remark;
 #[doc(hidden)]
 pub mod rollback;
@@ -48,5 +51,5 @@ pub(crate) use search::space::{Code, Make, Need, Space, StateId};
 pub(crate) use story::retell::retell;
 pub use story::retell::{Attempt, Placed, Retold};
 pub(crate) use story::violation::Told;
-pub use story::violation::{Cause, Producer, Violation, WhyOut};
+pub use story::violation::{Cause, Ending, Producer, Violation, WhyOut};
 pub use verdict::{Reason, Unknown, Valid, Verdict};

@@ -67,6 +67,9 @@ pub enum Reason {
     },
     /// The object of an operation showed only in its result. No check gives up for this reason any more.
     LatePartition,
+    /// The history is linearizable if the order within each client or `drain` is ignored where operations overlap. The
+    /// search that keeps this order ran out of time or memory.
+    OwnOrder,
 }
 
 impl Verdict {
@@ -132,6 +135,10 @@ impl fmt::Display for Reason {
             Reason::LatePartition => {
                 f.write_str("only its result names the object of an operation")
             }
+            Reason::OwnOrder => f.write_str(
+                "the search that keeps each client's own order at equal timestamps, and the order within each \
+                 `drain`, ran out of time or memory: record finer times, and one operation for each dequeue",
+            ),
             Reason::Time => f.write_str("the time was up"),
             Reason::Concurrency { pending, limit } => {
                 write!(

@@ -74,7 +74,8 @@ impl Workload {
         Self::ALL.iter().copied().filter(|workload| workload.misfit(all).is_none()).find(
             |workload| {
                 let is = |kind| {
-                    format == Format::Edn
+                    // A pause before the last reads means nothing in the files of other tools.
+                    (format == Format::Edn || all.iter().any(|one| one.is_final))
                         && !final_reads::attempted(all).is_empty()
                         && Kind::detect(format, history) == kind
                 };

@@ -244,6 +244,9 @@ pub(super) fn order_in_time(log: &Log<'_>, committed: &[bool], edges: &mut Edges
         }
         returned.iter().for_each(|junction| edges.link(one, *junction, TIME, NONE));
     }
+    for tie in log.history.precedences().iter().filter(|tie| committed[tie.second]) {
+        edges.link(tie.first as u32, tie.second as u32, TIME, NONE);
+    }
 }
 
 /// Sorts the vertices topologically by the edges of these kinds, and returns the place of each vertex.

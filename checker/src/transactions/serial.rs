@@ -80,6 +80,9 @@ struct Frame {
 pub(super) struct Search<'a> {
     log: &'a Log<'a>,
     strict: bool,
+    /// For each transaction, those that precede it in real time, although their timestamps are tied.
+    earlier: Vec<Vec<usize>>,
+    is_placed: Vec<bool>,
     /// What each transaction needs, as register and version.
     needs: Vec<Vec<(u32, u32)>>,
     /// What each transaction leaves behind.
@@ -141,6 +144,8 @@ impl<'a> Search<'a> {
         Search {
             log,
             strict,
+            earlier: log.history.predecessors(),
+            is_placed: vec![false; count],
             needs,
             leaves,
             holds,
@@ -174,7 +179,8 @@ impl<'a> Search<'a> {
                 break;
             }
             tried += 1;
-            if self.fits(one) {
+            let is_early = self.earlier[one as usize].iter().any(|other| !self.is_placed[*other]);
+            if !(self.strict && is_early) && self.fits(one) {
                 // A transaction that writes nothing can only be in the way of others.
                 if self.leaves[one as usize].is_empty() {
                     return vec![one];
@@ -225,6 +231,7 @@ impl<'a> Search<'a> {
     }
 
     pub(super) fn place(&mut self, one: u32) -> Vec<(u32, u32)> {
+        self.is_placed[one as usize] = true;
         self.left.remove(one);
         self.due.remove(one);
         self.hash ^= mixed(NONE, one);
@@ -251,6 +258,7 @@ impl<'a> Search<'a> {
             *self.awaited(key, version) += 1;
         }
         self.hash ^= mixed(NONE, one);
+        self.is_placed[one as usize] = false;
         self.left.restore(one);
         if self.log.transactions[one as usize].outcome == Outcome::Ok {
             self.due.restore(one);

@@ -2,6 +2,7 @@
 
 #![allow(dead_code, unreachable_pub, reason = "each binary uses a part")]
 
+pub mod counterexample;
 pub mod fuzz;
 pub mod hard;
 pub mod models;

@@ -32,9 +32,8 @@ pub fn agree<M: Rules>(model: &M, seed: u64, history: &History) -> bool {
     );
     if let Verdict::Invalid(violation) = verdict {
         let small = &violation.counterexample;
-        let from_start = violation.start == model.describe(&model.initial());
         assert!(
-            !from_start || !oracle::linearizable(model, small),
+            !oracle::linearizable(model, small),
             "{}, seed {seed}: the counterexample is linearizable:\n{}of\n{}",
             type_name::<M>(),
             listed(small),

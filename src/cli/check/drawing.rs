@@ -46,13 +46,12 @@ impl Drawing {
     }
 
     pub(super) fn add_violation(&self, violation: &Violation, retold: Option<Retold>) {
-        let operations = violation.counterexample.iter().chain([&violation.operation]).cloned();
+        // The ending may have the write that the sentence names.
+        let operations = violation.ending.operations.iter().chain([&violation.operation]).cloned();
         let mut found = counterexample(&violation.sentence, operations.collect());
         found.evidence.time = violation.operation.complete_index.map(Nanos);
-        found.evidence.start = Some(violation.start.clone());
         self.first.get_or_init(|| Counterexample {
-            is_of_linearizability: true,
-            retold,
+            retold: Some(retold.unwrap_or_else(|| violation.retold())),
             left_out: violation.left_out,
             ..found
         });
@@ -95,5 +94,5 @@ fn counterexample(sentence: &str, operations: Vec<Operation>) -> Counterexample 
         events: operations.iter().map(|operation| operation.invoke_index).collect(),
         ..Evidence::default()
     };
-    Counterexample { evidence, operations, is_of_linearizability: false, retold: None, left_out: 0 }
+    Counterexample { evidence, operations, retold: None, left_out: 0 }
 }

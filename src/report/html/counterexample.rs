@@ -12,6 +12,7 @@ use chaos::story::lost_update::LostUpdate;
 use chaos::story::{Operation, Outcome};
 use chaos::text;
 use chaos::text::bare;
+use chaos_checker::history::from_difference;
 use chaos_checker::{Attempt, Retold};
 use chaos_node::Nanos;
 use chaos_property::{Evidence, FaultRecord};
@@ -61,7 +62,7 @@ pub(super) fn counterexample(
     }
     let attempts =
         (violation.property == Property::LINEARIZABLE).then(|| retold(run.plan, run.execution));
-    let attempts = attempts.flatten().and_then(Attempts::new);
+    let attempts = attempts.flatten().map(Attempts::new);
     drawn(
         Source::Run(run),
         violation,
@@ -75,15 +76,17 @@ pub(super) fn counterexample(
 #[derive(Clone, Copy)]
 pub(super) enum Source<'a> {
     Run(&'a Run<'a>),
-    /// A history may have no times, so its operations have the numbers of their events instead.
-    History,
+    /// A history may have no times, so its operations have the numbers of their events instead. These are their labels.
+    History(&'a BTreeMap<Nanos, String>),
 }
 
 impl Source<'_> {
     fn moment(self, time: Nanos, decimals: usize) -> String {
         match self {
             Source::Run(_) => format!("{:.*} s", decimals, time.as_secs_f64()),
-            Source::History => format!("event {}", time.0),
+            Source::History(labels) => {
+                labels.get(&time).map_or("the end", String::as_str).to_owned()
+            }
         }
     }
 }
@@ -104,7 +107,7 @@ pub(super) fn drawn(
         None => violation.start.as_deref(),
     };
     let any_start = attempts.is_some() && start.is_none();
-    let context = match any_start {
+    let context = match attempts.is_some() {
         true => cited(operations, &all, violation),
         false => context(operations, &all, culprit),
     };
@@ -115,12 +118,14 @@ pub(super) fn drawn(
     shown.extend(&context);
     shown.sort_by_key(|op| op.call);
     let keys = keys(&all);
+    let ordered = attempts.filter(|attempts| attempts.can_be_drawn());
     html! {
         section #counterexample {
             h2 { "The counterexample" }
             p {
                 @if let Some(start) = start {
-                    (keys) " was " (text::shortened(&text::one_line(start), 80)) ". "
+                    @if attempts.is_some() { "The initial state of " } @else { "Before these operations, the state of " }
+                    (keys) " was " (state(start)) ". "
                 }
                 @if !is_of_orders {
                     "These operations contradict each other"
@@ -128,9 +133,9 @@ pub(super) fn drawn(
                     "Nothing explains the result of this operation"
                 } @else {
                     "No order of these " (all.len()) " operations explains all results"
-                    @if any_start { ", whatever the value of " (keys) " was before" }
+                    @if any_start { ", whatever the state of " (keys) " was before" }
                 }
-                @if drawn < all.len() { "; the " (drawn) " most important are drawn" }
+                @if drawn < all.len() { "; the last " (drawn) " are drawn, and the others are listed below" }
                 ". "
                 @if !context.is_empty() { "Outlined operations came before. " }
                 @if shown.iter().any(|op| answered(op).is_some()) {
@@ -139,11 +144,11 @@ pub(super) fn drawn(
                 "A bar runs from the call to the completion. The axis shows the order, not the duration."
             }
             @if let Some(cycle) = &violation.cycle { (circle(cycle, operations)) }
-            (Drawing::of(source, &shown, culprit, events, attempts).svg(violation))
-            @if let Some(attempts) = attempts { (attempts.choice(&all, &keys)) }
+            (Drawing::of(source, &shown, culprit, events, ordered).svg(violation))
+            @if let Some(attempts) = ordered { (attempts.choice(&all, &keys)) }
             @if let Source::Run(run) = source { (requests(run, &shown)) }
             @if !violation.story.is_empty() {
-                details open[attempts.is_none() && violation.story.len() <= LONG] {
+                details open[drawn < all.len() || ordered.is_none() && violation.story.len() <= LONG] {
                     summary { "Explanation" }
                     pre.story {
                         @for line in &violation.story {
@@ -205,7 +210,8 @@ fn culprit<'a>(operations: &[&'a Operation], violation: &Evidence) -> Option<&'a
     operations.iter().find(completed).or_else(last).copied()
 }
 
-/// The last of the earlier operations that the violation cites. The attempts may do without the write that its sentence names.
+/// The last of the earlier operations that the violation cites, and the refused ones. The counterexample may do without
+/// the write that its sentence names.
 fn cited<'a>(
     operations: &'a [Operation],
     all: &[&Operation],
@@ -214,7 +220,11 @@ fn cited<'a>(
     let first = all.iter().map(|op| op.call).min();
     let is_before = |op: &&Operation| op.outcome == Outcome::Ok && op.ret < first;
     let cited = operations.iter().filter(|op| violation.events.contains(&op.index));
-    Vec::from_iter(cited.filter(is_before).max_by_key(|op| op.ret))
+    let is_refused = |op: &&Operation| {
+        op.outcome == Outcome::Fail && all.iter().all(|other| other.index != op.index)
+    };
+    let refused = cited.clone().filter(is_refused);
+    refused.chain(cited.filter(is_before).max_by_key(|op| op.ret)).collect()
 }
 
 /// Earlier operations on the key: the write whose value the culprit read, or else the last writes.
@@ -243,7 +253,35 @@ fn keys(operations: &[&Operation]) -> String {
     let keys: BTreeSet<String> =
         operations.iter().filter_map(|op| op.key.as_ref().map(bare)).collect();
     let keys: Vec<_> = keys.iter().map(|key| text::one_line(key)).collect();
-    if keys.is_empty() { "the state".to_owned() } else { keys.join(", ") }
+    match keys.len() {
+        0 => "the object".to_owned(),
+        1 => format!("key {}", keys[0]),
+        _ => format!("keys {}", keys.join(", ")),
+    }
+}
+
+/// The checker has abbreviated a state already, and another cut could hide how it differs from the next one. Only a
+/// list of long values is still too long.
+fn state(state: &str) -> String {
+    text::both_ends(&text::one_line(state), 600).into_owned()
+}
+
+/// The summary of an operation. Each value that begins like another one of these operations begins where they differ,
+/// so that the difference survives a cut.
+fn distinct_summary(operation: &Operation, all: &[&Operation]) -> String {
+    let values = |op: &Operation| {
+        let pair = op.input.as_list().filter(|_| chaos_node::is_compare_and_set(&op.f));
+        let values = pair.unwrap_or(std::slice::from_ref(&op.input)).iter().chain([&op.output]);
+        Vec::from_iter(values.map(|value| text::one_line(&value.to_string()).into_owned()))
+    };
+    let others = Vec::from_iter(all.iter().flat_map(|op| values(op)));
+    let mut summary = operation.summary();
+    for value in values(operation) {
+        if let Some(rest) = from_difference(&value, others.iter().map(String::as_str)) {
+            summary = summary.replace(&value, &rest);
+        }
+    }
+    summary
 }
 
 /// An axis on which all moments are equally far apart, with a lane for each client. An operation of unknown
@@ -281,7 +319,7 @@ impl<'a> Drawing<'a> {
             Source::Run(run) => {
                 (run.faults().into_iter().filter(overlaps).collect(), decimals(&moments))
             }
-            Source::History => (Vec::new(), 5),
+            Source::History(_) => (Vec::new(), 7),
         };
         let mut lanes: BTreeMap<(u64, usize), Vec<&Operation>> = BTreeMap::new();
         let mut open: BTreeMap<u64, usize> = BTreeMap::new();
@@ -412,13 +450,15 @@ impl<'a> Drawing<'a> {
             (false, false) => "context",
         };
         let hint = hint(operation, self.source);
+        let summary =
+            distinct_summary(operation, &Vec::from_iter(self.lanes.values().flatten().copied()));
         let cross = if guilty { "✗ " } else { "" };
         html! {
             a class={ "op " (operation.outcome.name()) " " (role) } href={ "#op" (operation.index) }
                 aria-label={ (cross) (hint) } {
                 title { (hint) }
                 text.summary x=(percent(x)) y="19" {
-                    (text::shortened(&format!("{cross}{name}{}", operation.summary()), letters))
+                    (text::shortened(&format!("{cross}{name}{summary}"), letters))
                 }
                 rect x=(percent(x)) y="26" width=(percent(width.max(0.3))) height="18" rx="3" {}
                 @if let Some(node) = answered(operation) {
@@ -446,7 +486,7 @@ fn answered(operation: &Operation) -> Option<&str> {
 fn hint(operation: &Operation, source: Source<'_>) -> String {
     let until = operation.ret.map_or("the end".to_owned(), |end| source.moment(end, 3));
     let (call, summary) = (source.moment(operation.call, 3), operation.summary());
-    let summary = text::shortened(&summary, 200);
+    let summary = text::both_ends(&summary, 200);
     let node = answered(operation).map(text::one_line);
     let node = node.map_or(String::new(), |node| format!(", served by {node}"));
     format!("client {}: {summary}{node}, from {call} to {until}", operation.process)
@@ -477,7 +517,7 @@ pub(super) fn percent(place: f64) -> String {
     format!("{}%", text.trim_end_matches('0').trim_end_matches('.'))
 }
 
-/// Orders of the operations, each as far as it gets.
+/// The operations of a counterexample, and their orders, each as far as it gets.
 pub(super) struct Attempts {
     /// The `invoke` events of the operations.
     events: Vec<u64>,
@@ -485,9 +525,12 @@ pub(super) struct Attempts {
 }
 
 impl Attempts {
-    /// None if there are too many operations.
-    pub(super) fn new((events, retold): (Vec<u64>, Retold)) -> Option<Attempts> {
-        (events.len() <= MOST && !retold.attempts.is_empty()).then_some(Attempts { events, retold })
+    pub(super) fn new((events, retold): (Vec<u64>, Retold)) -> Attempts {
+        Attempts { events, retold }
+    }
+
+    fn can_be_drawn(&self) -> bool {
+        self.events.len() <= MOST && !self.retold.attempts.is_empty()
     }
 
     fn shown(&self) -> impl Iterator<Item = (usize, &Attempt)> {
@@ -540,9 +583,10 @@ impl Attempts {
         let named = |place: usize| {
             let index = self.events.get(place);
             let operation = operations.iter().find(|op| Some(&op.index) == index);
-            operation.map_or(String::new(), |op| text::shortened(&op.summary(), 60).into())
+            operation.map_or(String::new(), |op| {
+                text::shortened(&distinct_summary(op, operations), 60).into()
+            })
         };
-        let state = |state: &str| text::shortened(&text::one_line(state), 40).into_owned();
         let last = attempt.placed.last().map(|placed| &placed.state).or(self.retold.start.as_ref());
         html! {
             @for (place, placed) in (1..).zip(&attempt.placed) {
@@ -553,6 +597,7 @@ impl Attempts {
             @if let Some(last) = last {
                 @if attempt.needed.is_some() { ", but " } @else { ": " }
                 (keys) " is " strong { (state(last)) }
+                @if let Some(difference) = &attempt.difference { ", which " (text::one_line(difference)) }
             }
             "."
         }

@@ -12,11 +12,14 @@ use chaos_property::Evidence;
 use maud::{Html, html};
 use std::collections::BTreeMap;
 
+/// The most rows of the table of operations.
+const MOST_ROWS: usize = 1_000;
+
 /// Operations that refute a history. Their positions in it stand for their times, because a history may have none.
 pub(crate) struct Counterexample {
     pub(crate) evidence: Evidence,
     pub(crate) operations: Vec<chaos_checker::Operation>,
-    pub(crate) is_of_linearizability: bool,
+    /// Set if the history is not linearizable.
     pub(crate) retold: Option<Retold>,
     /// The elements of a collection that its operations do not show.
     pub(crate) left_out: usize,
@@ -48,23 +51,37 @@ impl Counterexample {
         let all = BTreeMap::from_iter(all.map(|operation| (operation.invoke_index, operation)));
         let operations = Vec::from_iter(all.values().map(|operation| positioned(operation)));
         let calls = Vec::from_iter(retold.map(|operation| operation.invoke_index));
-        let attempts = self.retold.clone().and_then(|retold| Attempts::new((calls, retold)));
+        let attempts = self.retold.clone().map(|retold| Attempts::new((calls, retold)));
+        let mut labels = BTreeMap::new();
+        for operation in all.values() {
+            let (call, ret) = operation.span();
+            labels.insert(Nanos(operation.invoke_index), call);
+            labels.extend(operation.complete_index.map(Nanos).zip(ret));
+        }
+        let has_places = all.values().any(|operation| operation.place_in_file().is_some());
+        let skipped = operations.len().saturating_sub(MOST_ROWS);
         html! {
-            (drawn(Source::History, &self.evidence, self.is_of_linearizability, &operations, attempts.as_ref()))
+            (drawn(Source::History(&labels), &self.evidence, attempts.is_some(), &operations, attempts.as_ref()))
             section.wide #operations {
                 h2 { "Operations" }
                 @if self.left_out > 0 {
                     p { "The results here are without " (words::count(self.left_out as u64, "element")) " that the violation does not need." }
                 }
+                @if skipped > 0 { p { "These are the last " (MOST_ROWS) " of " (operations.len()) "." } }
                 table {
-                    thead { tr { @for head in ["client", "operation", "called in event", "ended in event"] { th scope="col" { (head) } } } }
+                    thead { tr {
+                        @for head in ["client", "operation", "called", "returned"] { th scope="col" { (head) } }
+                        @if has_places { th scope="col" { "in the file" } }
+                    } }
                     tbody {
-                        @for (operation, original) in operations.iter().zip(all.values()) {
+                        @for (operation, original) in operations.iter().zip(all.values()).skip(skipped) {
+                            @let (call, ret) = original.span();
                             tr id={ "op" (operation.index) } {
                                 td { (operation.process) @if let Some(name) = &original.client { " (" (text::one_line(name)) ")" } }
-                                td { code { (text::shortened(&operation.summary(), 400)) } }
-                                td { (operation.index) }
-                                td { @if let Some(end) = operation.ret { (end.0) } }
+                                td { code { (text::both_ends(&operation.summary(), 400)) } }
+                                td { (call) }
+                                td { (ret.unwrap_or_default()) }
+                                @if has_places { td { (original.place_in_file().unwrap_or_default()) } }
                             }
                         }
                     }

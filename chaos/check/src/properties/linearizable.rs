@@ -108,7 +108,7 @@ fn index(known: &[&Event], place: u64) -> Option<u64> {
 
 fn evidence(violation: &chaos_checker::Violation, terms: &Terms<'_>, events: &[Event]) -> Evidence {
     let wrong = std::iter::once(&violation.operation);
-    let operations = violation.counterexample.iter().chain(wrong);
+    let operations = violation.ending.operations.iter().chain(wrong);
     let places = |operation: &Operation| {
         std::iter::once(operation.invoke_index).chain(operation.complete_index)
     };
@@ -125,7 +125,7 @@ fn evidence(violation: &chaos_checker::Violation, terms: &Terms<'_>, events: &[E
         time: violation.operation.ret.map(|time| Nanos(time.0)),
         story: violation.to_string().lines().skip(1).map(str::to_owned).collect(),
         events: places.into_iter().filter_map(|place| index(&known, place)).collect(),
-        start: Some(violation.start.clone()),
+        start: Some(violation.ending.start.clone()),
         ..Evidence::default()
     }
 }

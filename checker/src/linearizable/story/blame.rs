@@ -24,6 +24,8 @@ pub(crate) struct Blamed {
     pub(crate) whole: Option<Case>,
     /// The index of the return among the moments of the partition.
     pub(crate) last: usize,
+    /// Whether `part` begins where the history does, and not in a state that a search arrived at.
+    pub(crate) is_from_start: bool,
 }
 
 /// What to search of a case.
@@ -41,7 +43,8 @@ pub(crate) fn blamed_part(
     limits: Limits<'_>,
 ) -> Option<Blamed> {
     if let Some(part) = death.witness.clone() {
-        return Some(Blamed { part, whole: None, last: death.moment });
+        let is_from_start = part.initial == partition.case.initial;
+        return Some(Blamed { part, whole: None, last: death.moment, is_from_start });
     }
     let start = Cut::start(partition.case.initial);
     let last = partition.case.moments.iter().rposition(|moment| moment.is_return())?;
@@ -63,11 +66,14 @@ pub(crate) fn blamed_part(
             Extent::From(_) | Extent::Excerpt => death.moment,
         };
         let (last, part) = earliest(partition, extent, from, (at, part), limits);
-        let Extent::From(_) = extent else { return Some(Blamed { part, whole: None, last }) };
+        let Extent::From(cut) = extent else {
+            return Some(Blamed { part, whole: None, last, is_from_start: true });
+        };
         let near = (death.cut != *sure).then_some(Extent::From(&death.cut));
         let near = near.and_then(|near| dead_part(partition, near, last, limits));
         let whole = Some(part.clone());
-        return Some(Blamed { part: near.unwrap_or(part), whole, last });
+        let is_from_start = if near.is_some() { death.cut.moment == 0 } else { cut.moment == 0 };
+        return Some(Blamed { part: near.unwrap_or(part), whole, last, is_from_start });
     }
     None
 }

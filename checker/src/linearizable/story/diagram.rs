@@ -13,16 +13,15 @@ impl Violation {
     /// Draws the operations that contradict each other, one a line, from call to return:
     ///
     /// ```text
-    /// starting from nil:
+    /// whatever the state was before:
     ///
-    /// client 1  ├ put x 1 ┤
-    /// client 1               ├ put x 2 ┤
-    /// client 2                            ├ get x → 1 ┤
+    /// client 1   ├ put x 2 ┤
+    /// client 2               ├ get x → 1 ┤
     /// ```
     #[must_use]
     pub fn diagram(&self) -> String {
         match self.counterexample.len() {
-            ..=MOST => format!("starting from {}:\n\n{}", self.start, draw(&self.counterexample)),
+            ..=MOST => format!("{}:\n\n{}", self.premise(), draw(&self.counterexample)),
             _ => self.to_string(),
         }
     }
@@ -79,8 +78,7 @@ mod tests {
         let history = read_jsonl(text.as_bytes()).unwrap();
         let verdict = check(&KeyValue::default(), &history, &Budget::default()).unwrap();
         let Verdict::Invalid(violation) = verdict else { panic!("{verdict}") };
-        let drawn =
-            "starting from 1:\n\nclient 2   ├ put x 2 ┤\nclient 3               ├ get x → 1 ┤\n";
+        let drawn = "whatever the state was before:\n\nclient 2   ├ put x 2 ┤\nclient 3               ├ get x → 1 ┤\n";
         assert_eq!(violation.diagram(), drawn);
     }
 }

@@ -1,14 +1,15 @@
 //! Turns a failed search into a [`Violation`].
 //!
 //! The history is searched again, exactly, up to the operation to blame (see `blame`), and then
-//! with as few operations as possible (see `minimise`).
+//! with as few operations as possible (see `minimise`). `ground` turns those into a counterexample.
 
 use std::collections::BTreeSet;
 
 use super::blame::{Blamed, WIDE, blamed_part};
 use super::elements::{abridged, alone, with_few};
+use super::ground::{Grounded, ground};
 use super::minimise::minimise;
-use super::violation::{Violation, because, cause, producers, sentence};
+use super::violation::{Ending, Violation, because, cause, producers, sentence};
 use crate::history::Moment;
 use crate::linearizable::Make;
 use crate::linearizable::search::case::{Case, Cut};
@@ -27,21 +28,25 @@ use crate::rules::Membership;
 /// The most configurations to look at for the possible states.
 const MOST_MET: usize = 10_000;
 
-/// Explains a violation; `None` if it could not be confirmed. `tell` also gets the case of the
+/// Explains a violation; `None` if it could not be confirmed. `tell` also gets the
 /// counterexample, in the partition that it belongs to: the given one, or one with fewer elements.
 pub(crate) fn explain<T>(
     partition: &mut Partition<'_>,
     death: &Death,
     limits: Limits<'_>,
-    tell: impl FnOnce(Violation, &mut Partition<'_>, Case) -> T,
+    tell: impl FnOnce(Violation, &mut Partition<'_>, Grounded) -> T,
 ) -> Option<T> {
-    let Blamed { part, whole, last } = blamed_part(partition, death, limits)?;
+    let Blamed { part, whole, last, is_from_start } = blamed_part(partition, death, limits)?;
     if let Some((history, others)) = abridged(partition, &part, limits)
         && let Some(mut few) = with_few(&partition.space, &history, partition, others)
     {
         let case = few.case.clone();
         let violation = violation_of(&mut few, &case, Some(&case), limits)?;
-        return Some(tell(violation, &mut few, case));
+        if is_from_start {
+            return Some(tell(violation, &mut few, Grounded { anchor: None, case }));
+        }
+        let grounded = ground(partition, None, last, limits);
+        return Some(tell(grounded.shown_in(violation, partition), partition, grounded));
     }
     // From the start: after a later cut, the contradiction may depend on other elements.
     let case = partition.case.tail(&Cut::start(partition.case.initial), last);
@@ -53,12 +58,14 @@ pub(crate) fn explain<T>(
         let End::Dead(death) = alone.search(limits) else { return None };
         return explain(&mut alone, &death, limits, tell);
     }
+    let from_start = is_from_start.then(|| part.clone());
     let case = minimise(&mut partition.space, part, limits);
     let violation = violation_of(partition, &case, whole.as_ref(), limits)?;
-    Some(tell(violation, partition, case))
+    let grounded = ground(partition, from_start, last, limits);
+    Some(tell(grounded.shown_in(violation, partition), partition, grounded))
 }
 
-/// Explains a dead case. `whole` is what the case was reduced from.
+/// Explains a dead case, which is also the counterexample. `whole` is what the case was reduced from.
 fn violation_of(
     partition: &mut Partition<'_>,
     case: &Case,
@@ -88,6 +95,8 @@ fn violation_of(
     // Only for a read is the state also the result that was possible.
     let are_results = !answers.is_empty() || code.make == Make::Same;
     let because = because(&producers, was_first, (right, are_results), difference.as_deref());
+    let operations =
+        Vec::from_iter(case.steps.iter().map(|step| partition.operation(step).clone()));
     Some(Violation {
         key: partition.key.clone(),
         sentence: sentence(partition.in_full(&operation), left_out, &because),
@@ -95,9 +104,11 @@ fn violation_of(
         needed: needed(&partition.space, code),
         states,
         producers,
-        counterexample: case.steps.iter().map(|step| partition.operation(step).clone()).collect(),
+        counterexample: operations.clone(),
         left_out,
-        start: describe(case.initial),
+        start: describe(partition.case.initial),
+        is_for_any_start: false,
+        ending: Ending { start: describe(case.initial), operations },
         operation,
     })
 }

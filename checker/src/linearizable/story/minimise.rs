@@ -35,14 +35,7 @@ const LATEST: usize = 16;
 
 /// Removes operations from a case that has no linearization.
 pub(crate) fn minimise(space: &mut Space<'_>, case: Case, limits: Limits<'_>) -> Case {
-    let recent = match case.steps.len() {
-        0..=LATEST => case,
-        _ => {
-            let useful = without_the_useless(space, case, limits);
-            without_the_old(space, useful, limits)
-        }
-    };
-    let small = without_groups(space, recent, groups, limits);
+    let small = without_values(space, case, limits);
     let smaller = match small.steps.len() {
         0..=FEW => small,
         _ => without_groups(space, small, members, limits),
@@ -50,9 +43,21 @@ pub(crate) fn minimise(space: &mut Space<'_>, case: Case, limits: Limits<'_>) ->
     without_the_useless(space, smaller, limits)
 }
 
+/// The first part of [`minimise`]. It keeps all writes of the values that stay.
+pub(super) fn without_values(space: &mut Space<'_>, case: Case, limits: Limits<'_>) -> Case {
+    let recent = match case.steps.len() {
+        0..=LATEST => case,
+        _ => {
+            let useful = without_the_useless(space, case, limits);
+            without_the_old(space, useful, limits)
+        }
+    };
+    without_groups(space, recent, groups, limits)
+}
+
 /// Removes parts of a whole, in chunks from large to small, for as long as the rest is wrong. `without` returns
 /// the rest if it is wrong.
-pub(super) fn reduce<T, P>(
+pub(crate) fn reduce<T, P>(
     mut whole: T,
     parts_of: impl Fn(&T) -> Vec<P>,
     mut without: impl FnMut(&T, &[P]) -> Option<T>,
@@ -94,10 +99,7 @@ fn without_groups(
 }
 
 /// The case without the steps of some groups.
-pub(super) fn without_all<'a>(
-    case: &Case,
-    groups: impl IntoIterator<Item = &'a Vec<usize>>,
-) -> Case {
+fn without_all<'a>(case: &Case, groups: impl IntoIterator<Item = &'a Vec<usize>>) -> Case {
     let mut drop = vec![false; case.steps.len()];
     groups.into_iter().flatten().for_each(|step| drop[*step] = true);
     case.without(|step| drop[step])
@@ -164,7 +166,7 @@ fn without_the_old(space: &mut Space<'_>, case: Case, limits: Limits<'_>) -> Cas
 }
 
 /// The groups of steps that can be removed together, in the order of their first steps.
-pub(super) fn groups(case: &Case) -> Vec<Vec<usize>> {
+fn groups(case: &Case) -> Vec<Vec<usize>> {
     let culprit = case.culprit();
     let mut groups: Vec<Vec<usize>> = Vec::new();
     let mut by_value: FxHashMap<StateId, Option<usize>> = FxHashMap::default();

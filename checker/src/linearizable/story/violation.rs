@@ -4,7 +4,8 @@ use std::fmt;
 
 use serde::Serialize;
 
-use crate::history::{Answer, Bare, Brief, By, Nanos, Operation, Outcome, Value, brief_word};
+use crate::history::{Answer, Bare, Brief, By, Nanos, Operation, Outcome, Value};
+use crate::history::{brief_word, from_difference};
 use crate::linearizable::search::partition::{Partition, Step};
 use crate::linearizable::search::space::{Code, Make, Need, StateId};
 
@@ -30,15 +31,65 @@ pub struct Violation {
     pub states: Vec<String>,
     /// The operations that could have led to the needed state, and why each of them did not.
     pub producers: Vec<Producer>,
-    /// A few operations that cannot be linearized, whatever else happened. An exact search has
-    /// confirmed this.
+    /// Operations that cannot be linearized by themselves, in the order of their calls. No other
+    /// operation of the history can make up for that. Mostly they are few.
     pub counterexample: Vec<Operation>,
     /// How many elements of a set, a log or a collection are left out of all this, because they
     /// have nothing to do with it.
     #[serde(skip_serializing_if = "is_none")]
     pub left_out: usize,
-    /// The state in which the counterexample begins.
+    /// The initial state of the object, in which the counterexample begins.
     pub start: String,
+    /// Whether the counterexample has no order from any other state either, because one of its
+    /// operations establishes the state that the later ones contradict.
+    pub is_for_any_start: bool,
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub ending: Ending,
+}
+
+/// The last operations of a contradiction, without those that establish the state before them. They locate a
+/// violation in a run, but only the counterexample proves it.
+#[doc(hidden)]
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Ending {
+    /// The only state that was possible before them.
+    pub start: String,
+    /// In the order of their calls.
+    pub operations: Vec<Operation>,
+}
+
+impl Violation {
+    /// A violation that its sentence and its operations explain, without states. `start` is the initial state.
+    pub(crate) fn plain(
+        sentence: String,
+        blamed: &Operation,
+        counterexample: Vec<Operation>,
+        start: &str,
+    ) -> Violation {
+        Violation {
+            key: blamed.key.clone(),
+            sentence,
+            cause: Cause::Impossible,
+            operation: blamed.clone(),
+            needed: None,
+            states: Vec::new(),
+            producers: Vec::new(),
+            ending: Ending { start: start.to_owned(), operations: counterexample.clone() },
+            counterexample,
+            left_out: 0,
+            start: start.to_owned(),
+            is_for_any_start: false,
+        }
+    }
+
+    /// What the counterexample assumes about the state before it.
+    pub(super) fn premise(&self) -> String {
+        match self.is_for_any_start {
+            true => "whatever the state was before".to_owned(),
+            false => format!("starting from {}", self.start),
+        }
+    }
 }
 
 /// The kind of defect that a violation shows. It does not depend on how the violation is described.
@@ -82,7 +133,7 @@ pub enum WhyOut {
 }
 
 /// A longer counterexample is cut to its last operations.
-const MOST: usize = 100;
+const MOST: usize = 50;
 
 fn is_none(count: &usize) -> bool {
     *count == 0
@@ -107,19 +158,43 @@ impl fmt::Display for Violation {
         for Producer { operation, why } in &self.producers {
             writeln!(f, "  {}: {why}", Told(operation))?;
         }
-        match self.counterexample.len() {
-            1 => writeln!(f, "  this operation is impossible, starting from {}:", self.start)?,
-            _ => {
-                writeln!(f, "  these operations cannot be ordered, starting from {}:", self.start)?;
-            }
-        }
+        let claim = match self.counterexample.len() {
+            1 => "this operation is impossible",
+            _ => "these operations cannot be ordered",
+        };
+        writeln!(f, "  {claim}, {}:", self.premise())?;
         let more = self.counterexample.len().saturating_sub(MOST);
         if more > 0 {
-            writeln!(f, "    {more} more, and")?;
+            let (from, _) = self.counterexample[0].span();
+            writeln!(f, "    {more} more, from {from} on, and")?;
         }
-        let mut shown = self.counterexample[more..].iter();
-        shown.try_for_each(|operation| writeln!(f, "    {}", Told(operation)))
+        let shown = &self.counterexample[more..];
+        let producers = self.producers.iter().map(|producer| &producer.operation);
+        let values = Vec::from_iter(shown.iter().chain(producers).flat_map(Operation::values));
+        for operation in shown {
+            writeln!(f, "    {}", Told(operation))?;
+            for value in operation.values() {
+                if let Some(part) = hidden_difference(value, &values) {
+                    writeln!(f, "      differs from a value that is abbreviated alike in {part}")?;
+                }
+            }
+        }
+        Ok(())
     }
+}
+
+/// The part in which a value differs from another one, if their abbreviations are the same.
+fn hidden_difference(value: &Value, others: &[&Value]) -> Option<String> {
+    const SHOWN: usize = 40;
+    let brief = Brief(value).to_string();
+    if !brief.contains('…') {
+        return None;
+    }
+    let alike = others.iter().filter(|other| **other != value && Brief(other).to_string() == brief);
+    let alike = Vec::from_iter(alike.map(ToString::to_string));
+    let rest = from_difference(&value.to_string(), alike.iter().map(String::as_str))?;
+    let part = String::from_iter(rest.chars().take(SHOWN));
+    Some(format!("{}…", brief_word(&part)))
 }
 
 impl fmt::Display for WhyOut {
@@ -157,7 +232,8 @@ impl fmt::Display for Told<'_> {
         let Told(operation) = self;
         let (call, ret) = operation.span();
         let ret = ret.as_deref().unwrap_or("?");
-        write!(f, "{}: {operation}  [{call}, {ret}]", By(operation))
+        write!(f, "{}: {operation}  [{call}, {ret}]", By(operation))?;
+        operation.place_in_file().map_or(Ok(()), |place| write!(f, "  {place}"))
     }
 }
 
@@ -288,7 +364,10 @@ pub(crate) fn because(
         Some(by) => format!("{} had been acknowledged{}", acknowledged(by), At(by.ret)),
         None => match producers {
             [first, ..] if !was_first && producers.iter().all(is_late) => {
-                format!("that was first written{}", At(Some(first.operation.call)))
+                match first.operation.call {
+                    Nanos(0) => "that was only written later".to_owned(),
+                    time => format!("that was first written at {time}"),
+                }
             }
             _ if !are_results && !states.is_empty() && difference.is_none() => {
                 format!("the state was already {}", Possible(states))

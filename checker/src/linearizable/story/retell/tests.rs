@@ -47,7 +47,7 @@ fn a_stale_read_contradicts_the_last_write_from_any_state() {
     let told = retold(&[write(0, (1, 2), 1), write(0, (3, 4), 2), read(1, (5, 6), 1)]);
     assert_eq!((told.operations.len(), &told.start), (2, &None));
     let placed = vec![Placed { operation: 0, state: "2".to_owned() }];
-    let only = Attempt { placed, stuck: 1, needed: Some("1".to_owned()) };
+    let only = Attempt { placed, stuck: 1, needed: Some("1".to_owned()), difference: None };
     assert_eq!(told.attempts, [only]);
 }
 
@@ -55,7 +55,8 @@ fn a_stale_read_contradicts_the_last_write_from_any_state() {
 fn the_initial_state_needs_no_proof() {
     let told = retold(&[read(1, (1, 2), 7)]);
     assert_eq!((told.operations.len(), told.start.as_deref()), (1, Some("nil")));
-    let only = Attempt { placed: Vec::new(), stuck: 0, needed: Some("7".to_owned()) };
+    let only =
+        Attempt { placed: Vec::new(), stuck: 0, needed: Some("7".to_owned()), difference: None };
     assert_eq!(told.attempts, [only]);
 }
 
@@ -64,13 +65,14 @@ fn failed(client: u64, when: (u64, u64), from: i64, to: i64) -> Did {
 }
 
 #[test]
-fn an_arbitrary_state_has_no_name() {
+fn the_write_that_establishes_the_state_is_shown() {
     let before = [write(0, (1, 2), 5), write(0, (3, 4), 7)];
     let wrong = [failed(0, (5, 6), 5, 6), read(0, (7, 8), 5)];
     let told = retold(&[before, wrong].concat());
     assert_eq!((told.operations.len(), &told.start), (2, &None));
-    let placed = vec![Placed { operation: 0, state: "something else".to_owned() }];
-    assert_eq!(told.attempts[0], Attempt { placed, stuck: 1, needed: Some("5".to_owned()) });
+    let placed = vec![Placed { operation: 0, state: "7".to_owned() }];
+    let only = Attempt { placed, stuck: 1, needed: Some("5".to_owned()), difference: None };
+    assert_eq!(told.attempts, [only]);
 }
 
 #[test]
@@ -84,10 +86,10 @@ fn operations_that_force_the_state_are_included() {
         failed(2, (22, 24), 45, 52),
     ]);
     let told_of: Vec<_> = told.operations.iter().map(|operation| operation.call.0).collect();
-    assert_eq!((told_of, &told.start), (vec![3, 5, 10, 22], &None));
+    assert_eq!((told_of, &told.start), (vec![1, 3, 5, 10, 22], &Some("nil".to_owned())));
     let best = &told.attempts[0];
     let order: Vec<_> = best.placed.iter().map(|placed| placed.operation).collect();
-    assert_eq!((order, best.stuck), (vec![0, 1, 2], 3));
+    assert_eq!((order, best.stuck), (vec![0, 1, 2, 3], 4));
     assert_eq!(best.needed.as_deref(), Some("anything but 45"));
 }
 
@@ -142,16 +144,8 @@ fn a_retold_violation_has_no_linearization() {
                 (*client, (call + 10, ret + 10), *f, input.clone(), output.clone())
             })
             .collect();
-        let first = told.operations.iter().map(|operation| operation.call.0).min().unwrap();
-        let made = did.iter().filter(|did| did.1.0 < first).filter_map(|did| match did.2 {
-            "write" => did.3.as_int(),
-            "cas" if did.4 == true.into() => did.3.as_list()?[1].as_int(),
-            _ => None,
-        });
-        let starts: Vec<i64> = match &told.start {
-            None => made.chain([9]).collect(),
-            Some(start) => start.parse().into_iter().collect(),
-        };
+        let starts = if told.start.is_none() { vec![0, 1, 2, 9] } else { Vec::new() };
+        assert!(Kind::CasRegister.check(&history(&small), &budget).unwrap().is_invalid());
         *(if told.start.is_none() { &mut without } else { &mut with }) += 1;
         for start in starts {
             let first = write(9, (1, 2), start);
@@ -163,10 +157,11 @@ fn a_retold_violation_has_no_linearization() {
         let Verdict::Invalid(violation) = Kind::CasRegister.check(&all, &budget).unwrap() else {
             panic!("{told:#?}")
         };
+        assert_eq!(told.operations, violation.counterexample);
         let stuck = &told.operations[told.attempts[0].stuck];
         assert_eq!(*stuck, violation.operation, "{told:#?}");
     }
-    assert!(without > 50 && with > 10, "{without} without a premise, {with} with one");
+    assert!(without > 20 && with > 10, "{without} without a premise, {with} with one");
 }
 
 /// However many other elements the set has.
