@@ -293,33 +293,31 @@ fn transactions_keep_each_clients_order() {
     }
 }
 
-/// Clients that call at once after each return tie all the time.
+/// Clients that call at once after each return tie all the time. The budget allows only a few dead ends for each operation.
 #[test]
 fn a_long_correct_history_with_a_coarse_clock_is_valid() {
+    let line = |one: &chaos_checker::Operation| {
+        let record = json!({
+            "process": one.process, "f": one.f, "key": one.key, "input": one.input, "output": one.output,
+            "status": one.outcome, "call": one.call.0, "return": one.ret.map(|ret| ret.0),
+        });
+        record.to_string() + "\n"
+    };
     for seed in 0..cases(2) {
-        let load = Load { operations: 1_000, clients: 6, keys: 1 + seed % 2 * 4, unknown: 1 };
-        let known = Load { unknown: 0, ..load };
-        for mut events in [
-            cas_register(seed, &known, 5),
-            unique_register(seed, &load),
-            growing_text(seed, &known),
+        let load = Load { operations: 1_000, clients: 6, keys: 1 + seed % 2 * 4, unknown: 0 };
+        for (kind, mut events) in [
+            (Kind::Register, unique_register(seed, &Load { unknown: 1, ..load })),
+            (Kind::KeyValue, growing_text(seed, &load)),
+            (Kind::CasRegister, cas_register(seed, &load, 5)),
         ] {
             for (place, event) in (0..).zip(&mut events) {
                 event.time.0 = 1 + place / 12;
             }
-            let line = |one: &chaos_checker::Operation| {
-                let (process, ret) = (one.process, one.ret.map(|ret| ret.0));
-                let status = one.outcome;
-                let output = if one.f == "cas" {
-                    json!(one.output != false.into())
-                } else {
-                    json!(one.output)
-                };
-                json!({"process": process, "f": one.f, "key": one.key, "input": one.input, "output": output,
-                    "status": status, "call": one.call.0, "return": ret}).to_string() + "\n"
-            };
             let text = String::from_iter(history(events).operations().iter().map(line));
-            assert!(is_valid(Format::JsonLines, &read(Format::JsonLines, &text)), "seed {seed}");
+            let budget = Budget { configurations: 200_000, ..Budget::default() };
+            let verdict =
+                kind.check(&read(Format::JsonLines, &text), &budget).expect("in the model");
+            assert!(verdict.is_valid(), "{kind}, seed {seed}: {verdict}");
         }
     }
 }

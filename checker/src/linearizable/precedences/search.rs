@@ -4,7 +4,6 @@
 //! first. The search over all objects then takes only moves after which the object's own search can finish, so it
 //! backtracks only where the orders of two objects contradict each other.
 
-use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -270,22 +269,23 @@ impl Search {
         Choices { moves, has_optional: true }
     }
 
-    /// Whether a move leads towards the state that the most urgent task needs, or away from it. Concurrent appends
-    /// have too many orders to try, but a later read shows the right one.
-    fn progress(&self, next: Move, shared: &Shared<'_, '_>) -> Ordering {
+    /// How much closer a move leads to the state that the most urgent task needs. Concurrent appends have too many
+    /// orders to try, but a later read shows the right one.
+    fn progress(&self, next: Move, shared: &Shared<'_, '_>) -> i64 {
         /// The most tasks to look ahead.
         const AHEAD: usize = 256;
         let Access { object, code, .. } = self.tasks[next.task].access;
-        if code.is_plain() {
-            return Ordering::Equal;
-        }
         let (space, state) = (&shared.objects[object].0, self.objects[&object].state);
+        if code.is_plain() {
+            return 0;
+        } else if self.uses(object, state).due_finders > 0 {
+            return i64::MIN;
+        }
         let urgent = self.deadlines.iter().take(AHEAD).map(|(_, task)| self.tasks[*task].access);
-        let mut needs =
-            urgent.filter(|other| other.object == object).filter_map(|other| other.code.needed());
-        needs.find(|needed| *needed != state).map_or(Ordering::Equal, |needed| {
-            space.distance(state, needed).cmp(&space.distance(next.state, needed))
-        })
+        let mut own = urgent.filter(|other| other.object == object);
+        let Some(needed) = own.find_map(|other| other.code.needed()) else { return 0 };
+        let distance = |from| space.distance(from, needed).unwrap_or(0) as i64;
+        distance(state) - distance(next.state)
     }
 
     /// An optional task can wait until the next operation on its object needs it. That one is enabled, or is

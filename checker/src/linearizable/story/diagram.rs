@@ -78,7 +78,7 @@ mod tests {
         let history = read_jsonl(text.as_bytes()).unwrap();
         let verdict = check(&KeyValue::default(), &history, &Budget::default()).unwrap();
         let Verdict::Invalid(violation) = verdict else { panic!("{verdict}") };
-        let drawn = "whatever the state was before:\n\nclient 2   ├ put x 2 ┤\nclient 3               ├ get x → 1 ┤\n";
+        let drawn = "whatever the state was before:\n\nclient 1   ├ get x → 2 ┤\nclient 3                 ├ get x → 1 ┤\n";
         assert_eq!(violation.diagram(), drawn);
     }
 }

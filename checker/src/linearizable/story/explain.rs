@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use super::blame::{Blamed, WIDE, blamed_part};
 use super::elements::{abridged, alone, with_few};
-use super::ground::{Grounded, ground};
+use super::ground::{Grounded, ground, is_affordable};
 use super::minimise::minimise;
 use super::violation::{Ending, Violation, because, cause, producers, sentence};
 use crate::history::Moment;
@@ -58,9 +58,10 @@ pub(crate) fn explain<T>(
         let End::Dead(death) = alone.search(limits) else { return None };
         return explain(&mut alone, &death, limits, tell);
     }
-    let from_start = is_from_start.then(|| part.clone());
+    let unreduced = (is_from_start && is_affordable(&part)).then(|| part.clone());
     let case = minimise(&mut partition.space, part, limits);
     let violation = violation_of(partition, &case, whole.as_ref(), limits)?;
+    let from_start = unreduced.or(is_from_start.then_some(case));
     let grounded = ground(partition, from_start, last, limits);
     Some(tell(grounded.shown_in(violation, partition), partition, grounded))
 }

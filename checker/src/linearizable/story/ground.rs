@@ -87,7 +87,7 @@ pub(super) fn ground(
 }
 
 /// Whether the case can be searched many times.
-fn is_affordable(case: &Case) -> bool {
+pub(super) fn is_affordable(case: &Case) -> bool {
     case.steps.len() <= WIDE || case.is_plain()
 }
 

@@ -96,14 +96,14 @@ fn operations_that_force_the_state_are_included() {
 #[test]
 fn every_order_that_fits_is_an_attempt() {
     let told = retold(&[
-        write(0, (1, 9), 1),
-        write(1, (2, 10), 2),
-        read(2, (20, 21), 1),
-        read(2, (30, 31), 2),
+        write(0, (1, 30), 1),
+        write(1, (2, 31), 2),
+        read(2, (10, 11), 1),
+        read(2, (12, 13), 2),
+        read(2, (14, 15), 1),
     ]);
-    let farthest: Vec<_> = told.attempts.iter().map(|attempt| attempt.placed.len()).collect();
-    assert_eq!(farthest, [3, 2], "{told:#?}");
-    assert_eq!((told.attempts[0].stuck, told.attempts[1].stuck), (3, 2));
+    let ends = told.attempts.iter().map(|attempt| (attempt.placed.len(), attempt.stuck));
+    assert_eq!(Vec::from_iter(ends), [(4, 4), (3, 3), (2, 2)], "{told:#?}");
 }
 
 /// A few clients that write, read and compare at random.
