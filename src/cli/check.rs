@@ -174,6 +174,14 @@ fn by_model(
         found = found.into_iter().map(|answer| without_success(path, answer)).collect();
         found.dedup();
     }
+    // Only the plan of a run can say that operations are outside its model.
+    if plan.is_none() && !ignored.is_empty() {
+        let why = "the results of `get` cannot be checked among transactions: record them as `txn`";
+        for answer in found.iter_mut().filter(|(code, _)| *code == ExitCode::Valid) {
+            *answer = (ExitCode::Unknown, format!("{}: unknown: {why}\n", path.display()));
+        }
+        found.dedup();
+    }
     if found.iter().any(|(code, _)| *code == ExitCode::Valid) {
         ignored.extend(unchecked::operations(model, &history, options));
         found.extend(unchecked::note(&ignored));

@@ -455,7 +455,7 @@ fn a_result_that_is_not_checked_gets_a_note() {
     let steps = r#""txn","key":"x","value":[["w","x",1]]"#;
     let mixed = two_writes(2).replace(r#""put","key":"x","value":1"#, steps);
     home.write("h", &mixed.replace(r#""put","key":"x","value":2"#, &steps.replace('1', "2")));
-    assert!(home.chaos(&["check", "h"]).code(0).out.contains("the results of `get`"));
+    assert!(home.chaos(&["check", "h"]).code(2).out.contains("the results of `get`"));
 }
 
 #[test]
