@@ -4,6 +4,7 @@
 //! read of its key lacks it, or if a single server lacks it after a restart. If another write has replaced it by then,
 //! the history does not say which.
 
+use crate::properties::linearizable::refused_write::written;
 use chaos_checker::Value;
 use chaos_node::Nanos;
 use chaos_plan::faults::{Outage, outage};
@@ -197,11 +198,6 @@ pub(crate) fn ended(operation: &Operation<'_>) -> Nanos {
 
 fn result<'a>(operation: &Operation<'a>) -> &'a Value {
     operation.ok().map_or(&Value::Nil, |end| &end.value)
-}
-
-/// A compare-and-set has the old value first.
-fn written<'a>(write: &Operation<'a>) -> &'a Value {
-    write.call.value.as_list().and_then(<[Value]>::last).unwrap_or(&write.call.value)
 }
 
 fn is_additive(write: &Operation<'_>) -> bool {

@@ -1,6 +1,8 @@
 //! Linearizability (Herlihy & Wing 1990): the operations could have happened one at a time, each at
 //! some instant between its call and its return. The `chaos-checker` crate decides it.
 
+pub(crate) mod refused_write;
+
 use super::refusals::as_reads;
 use super::wrong_read;
 use chaos_checker::{
@@ -10,6 +12,7 @@ use chaos_client::Completion;
 use chaos_consensus::evidence::noted;
 use chaos_node::{LOCK, Nanos};
 use chaos_property::{Definition, Evidence, Execution, Run, Terms, Verdict};
+use refused_write::RefusedWrite;
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(crate) static PROPERTY: Definition = Definition {
@@ -39,7 +42,12 @@ pub(crate) fn check_events(run: &Run<'_>, events: &[Event]) -> Verdict {
             let mut evidence = evidence(&violation, &run.terms, events);
             evidence.flaw = flaw_without_owners(run, events).unwrap_or(evidence.flaw);
             evidence.summary = wrong_read::summary(run, &evidence).unwrap_or(evidence.summary);
-            Verdict::Invalid(Box::new(explained(evidence, run.execution)))
+            let mut evidence = explained(evidence, run.execution);
+            let operations = &run.timeline.operations;
+            if let Some(refused) = RefusedWrite::behind(run.terms.model, operations, &evidence) {
+                refused.restate(&mut evidence);
+            }
+            Verdict::Invalid(Box::new(evidence))
         }
         Err(reason) => Verdict::Unknown(reason),
     }
