@@ -111,7 +111,7 @@ pub(super) struct File {
     /// For `api: lock`: how long a lock is valid after its owner has sent `acquire` or `renew`, from 100ms to 2m. By
     /// default locks never expire.
     pub(super) lease: Option<Spanned<Time>>,
-    /// For a store that flushes asynchronously: with `200ms`, a crash may lose the writes of the last 200ms.
+    /// For a store that flushes or replicates asynchronously: with `200ms`, a crash or a failover may lose the writes of the last 200ms.
     pub(super) may_lose: Option<Spanned<Time>>,
     /// Whether a queue or a `submit` API may lose messages: false by default. With true, duplicate deliveries are
     /// violations.

@@ -85,7 +85,10 @@ fn check(deadline: Deadline, run: &RecordedRun<'_>) -> Verdict {
 fn failed(run: &RecordedRun<'_>, healed: Nanos, allowed: Nanos) -> Verdict {
     let deadline = healed + allowed;
     let keys = run.terms.final_reads.iter().map(ToString::to_string).collect();
-    let silent = unanswered(keys, run.timeline, healed, deadline);
+    // Reads that succeed extend the deadline, so the driver may have gone on.
+    let phases = run.execution.phases;
+    let last = if phases.recovered.is_none() { deadline.max(phases.end) } else { deadline };
+    let silent = unanswered(keys, run.timeline, healed, last);
     let (since, began) = match run.execution.faults.iter().any(|fault| fault.applied.is_some()) {
         true => ("the last fault", "all faults were over"),
         false if run.execution.phases.healed.is_some() => ("the load ended", "the load ended"),
@@ -219,7 +222,7 @@ fn drilled(run: &Run<'_>, recovered: Nanos, deadline: Deadline) -> Verdict {
     let keys = run.terms.final_reads.iter().map(ToString::to_string).collect();
     // The read before the death may have ended at the same instant.
     let since = last.attempted + Nanos(1);
-    let silent = unanswered(keys, run.timeline, since, deadline);
+    let silent = unanswered(keys, run.timeline, since, phases.end);
     let mut roles = last_roles(run.timeline, deadline);
     roles.retain(|node, _| left.contains(node));
     let summary = format!(
