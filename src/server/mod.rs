@@ -8,6 +8,7 @@
 //!   leader: 'became leader at term (\d+)'
 //! ```
 
+mod assignments;
 pub mod maelstrom;
 mod members;
 mod promises;
@@ -37,7 +38,7 @@ use promises::Promises;
 use regex_lite::Regex;
 use std::collections::BTreeMap;
 use std::io;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 /// The user's server.
 #[derive(Debug)]
@@ -49,6 +50,8 @@ pub struct Server {
     ready_of: BTreeMap<String, Regex>,
     ids: rules::Clusters,
     promises: Promises,
+    /// The variables that its commands set themselves.
+    assigned: OnceLock<Vec<assignments::Variable>>,
 }
 
 impl Server {
@@ -112,6 +115,7 @@ impl Server {
             promises: Promises::read(&plan.promises)
                 .map_err(|message| Mistake { key: "promises", message })?,
             ids: rules::Clusters::default(),
+            assigned: OnceLock::new(),
         })
     }
 
@@ -350,6 +354,9 @@ impl System for Server {
             if !value.contains("${") {
                 known.add_named(name, value);
             }
+        }
+        for (name, value) in self.assigned.get_or_init(|| assignments::of(&self.plan)) {
+            known.add_named(name, value);
         }
         for value in cluster.first().map(|at| self.ids.issued(at)).unwrap_or_default() {
             known.add(&value);

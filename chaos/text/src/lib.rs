@@ -8,4 +8,5 @@ pub mod escapes;
 pub mod known_secrets;
 pub mod secret_names;
 pub mod secrets;
+mod spellings;
 pub mod text;

@@ -10,7 +10,7 @@ use crate::facts::{Payload, Recorded};
 use crate::plan::Plan;
 use chaos_checker::EventType;
 use chaos_node::Observation;
-use chaos_text::secrets::hidden;
+use chaos_text::secrets::Secrets;
 use regex_lite::Regex;
 use serde_json::Value as Json;
 
@@ -22,9 +22,10 @@ pub fn hide_secrets(recorded: &mut Recorded, plan: &Plan, secrets: &[String]) {
     if secrets.is_empty() {
         return;
     }
+    let secrets = &Secrets::new(secrets);
     let Recorded { execution, facts } = recorded;
     let replace = |text: &mut String, patterns: &[Regex]| {
-        let new = hidden(text, secrets);
+        let new = secrets.hidden(text);
         if new != *text && patterns.iter().all(|it| it.is_match(text) == it.is_match(&new)) {
             *text = new;
         }
@@ -71,7 +72,7 @@ pub fn hide_secrets(recorded: &mut Recorded, plan: &Plan, secrets: &[String]) {
 }
 
 /// A secret may equal a name by which checks or the search identify something. Such names stay.
-fn hide_in_fact(payload: &mut Payload, secrets: &[String]) {
+fn hide_in_fact(payload: &mut Payload, secrets: &Secrets) {
     let mut texts = Vec::new();
     match payload {
         Payload::Samples(samples) => {
@@ -109,7 +110,7 @@ fn hide_in_fact(payload: &mut Payload, secrets: &[String]) {
             texts.extend(response);
         }
         Payload::Note(Note::Suite(SuiteResult { excluded, failure, required: _ })) => {
-            *excluded = excluded.iter().map(|test| hidden(test, secrets)).collect();
+            *excluded = excluded.iter().map(|test| secrets.hidden(test)).collect();
             if let Some(SuiteFailure { test, message, output }) = failure {
                 texts.extend(test);
                 texts.extend([message, output]);
@@ -128,11 +129,11 @@ fn hide_in_fact(payload: &mut Payload, secrets: &[String]) {
         Payload::Capture(_) => {}
     }
     for text in texts {
-        *text = hidden(text, secrets);
+        *text = secrets.hidden(text);
     }
 }
 
-fn hide_in_diagnostic(diagnostic: &mut Diagnostic, secrets: &[String]) {
+fn hide_in_diagnostic(diagnostic: &mut Diagnostic, secrets: &Secrets) {
     if let Ok(mut json) = serde_json::to_value(&*diagnostic)
         && hide_in_strings(&mut json, secrets)
         && let Ok(hidden) = serde_json::from_value(json)
@@ -142,7 +143,7 @@ fn hide_in_diagnostic(diagnostic: &mut Diagnostic, secrets: &[String]) {
 }
 
 /// Hides the secrets in the names of its tests, and returns its other texts.
-fn texts_of_command<'a>(end: &'a mut CommandEnd, secrets: &[String]) -> Vec<&'a mut String> {
+fn texts_of_command<'a>(end: &'a mut CommandEnd, secrets: &Secrets) -> Vec<&'a mut String> {
     let CommandEnd { command, result, subtests, client: _, is_setup: _ } = end;
     let mut texts = vec![command];
     hide_in_keys(subtests, secrets);
@@ -164,19 +165,19 @@ fn texts_of_command<'a>(end: &'a mut CommandEnd, secrets: &[String]) -> Vec<&'a 
     texts
 }
 
-fn hide_in_keys<T>(tests: &mut std::collections::BTreeMap<String, T>, secrets: &[String]) {
+fn hide_in_keys<T>(tests: &mut std::collections::BTreeMap<String, T>, secrets: &Secrets) {
     *tests = std::mem::take(tests)
         .into_iter()
-        .map(|(name, value)| (hidden(&name, secrets), value))
+        .map(|(name, value)| (secrets.hidden(&name), value))
         .collect();
 }
 
 /// Returns whether there was a secret. Numbers and keys stay, so that the note can still be read.
-fn hide_in_strings(json: &mut Json, secrets: &[String]) -> bool {
+fn hide_in_strings(json: &mut Json, secrets: &Secrets) -> bool {
     let either = |found, inner| hide_in_strings(inner, secrets) || found;
     match json {
         Json::String(text) => {
-            let new = hidden(text, secrets);
+            let new = secrets.hidden(text);
             std::mem::replace(text, new) != *text
         }
         Json::Array(items) => items.iter_mut().fold(false, either),

@@ -6,6 +6,7 @@
 
 mod payload;
 pub(super) mod redaction;
+mod streams;
 #[cfg(test)]
 mod tests;
 
@@ -81,8 +82,8 @@ impl Capture {
             for time in packet.arrived.iter_mut().chain([&mut packet.sent]) {
                 *time = time.saturating_sub(epoch);
             }
-            redaction::hide_known(packet.payload_mut(), secrets);
         }
+        redaction::hide_known_in_streams(&mut self.packets, secrets);
         if !self.packets.is_empty() {
             execution.attach(NodeId(1), Payload::Capture(self));
         }
@@ -98,9 +99,7 @@ impl Capture {
         let mut captures =
             entries.extract_if(.., |(_, payload)| matches!(payload, Payload::Capture(_)));
         let (_, Payload::Capture(mut capture)) = captures.next()? else { return None };
-        for packet in &mut capture.packets {
-            redaction::hide_likely(packet.payload_mut());
-        }
+        redaction::hide_likely(&mut capture.packets);
         Some(capture)
     }
 
@@ -174,6 +173,10 @@ impl Packet {
         outage.node == self.to
             && outage.kind != OutageKind::Paused
             && self.arrived.first().is_some_and(|at| during.contains(at))
+    }
+
+    fn payload(&self) -> &[u8] {
+        &self.bytes[Transport::of(&self.bytes).start..]
     }
 
     fn payload_mut(&mut self) -> &mut [u8] {

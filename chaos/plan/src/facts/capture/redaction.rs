@@ -1,47 +1,102 @@
 //! Overwrites secrets in a payload with `*`. Its length stays, so that Wireshark can follow the stream.
 //!
-//! Each packet is searched by itself. A secret stays if it is compressed, or if a program writes it in two parts.
+//! TCP segments have no relation to a program's writes, so the search is in the reassembled [streams]. A secret stays if it
+//! is compressed.
 
+use super::{Packet, streams};
 use chaos_text::secret_names::{self, is_in_name, is_protocol_state, is_secret};
-use chaos_text::secrets;
+use chaos_text::secrets::Secrets;
 use std::iter::repeat_n;
 use std::ops::Range;
 
-pub(in crate::facts) fn hide_known(payload: &mut [u8], secrets: &[String]) {
+/// The longest part of a stream in which a name and its value are searched.
+const LONGEST_LINE: usize = 4096;
+
+pub(in crate::facts) fn hide_known(bytes: &mut [u8], secrets: &[String]) {
     if !secrets.is_empty() {
-        // The capture may end inside a secret.
-        overwrite(payload, secrets::places(&(as_text(payload) + "…"), secrets));
+        overwrite(bytes, Secrets::new(secrets).places(&as_text(bytes)));
+    }
+}
+
+pub(super) fn hide_known_in_streams(packets: &mut [Packet], secrets: &[String]) {
+    let secrets = Secrets::new(secrets);
+    if !secrets.is_empty() {
+        streams::edit(packets, |stream| overwrite(stream, secrets.places(&as_text(stream))));
     }
 }
 
 /// Hides fields and headers with the names of secrets, and all that follows the start of a login.
-pub(super) fn hide_likely(payload: &mut [u8]) {
-    // PostgreSQL's PasswordMessage and SASL responses
-    if let [b'p', 0, 0, _, _, rest @ ..] = payload {
-        return rest.fill(b'*');
+pub(super) fn hide_likely(packets: &mut [Packet]) {
+    // Only the bounds of a packet show where a login or a binary field ends. Masking could conceal the syntax of either,
+    // so they are found first.
+    let logins = Vec::from_iter(packets.iter().map(|packet| login(packet.payload())));
+    let fields = Vec::from_iter(packets.iter().map(|packet| named(&as_text(packet.payload()))));
+    streams::edit(packets, |stream| {
+        let lines = stream.split_mut(u8::is_ascii_control);
+        for line in lines.flat_map(|line| line.chunks_mut(LONGEST_LINE)) {
+            overwrite(line, named(&as_text(line)));
+        }
+    });
+    for ((packet, login), mut places) in packets.iter_mut().zip(logins).zip(fields) {
+        places.extend(login.map(|start| start..usize::MAX));
+        overwrite(packet.payload_mut(), places);
     }
-    let text = as_text(payload);
-    let (mut found, mut start) = (secret_names::places(&text), 0);
-    for piece in text.split_inclusive(|c| !is_in_name(c)) {
+}
+
+/// Each word of a text, between the text before it and the text after it.
+fn words(text: &str) -> impl Iterator<Item = (&str, &str, &str)> {
+    let mut start = 0;
+    text.split_inclusive(|c| !is_in_name(c)).filter_map(move |piece| {
         let word = piece.trim_end_matches(|c| !is_in_name(c));
-        let (before, end) = (&text[..start], start + word.len());
-        let rest = &text[end..];
-        let length = if (is_secret(word) && rest.starts_with(':')) || word == "Bearer" {
-            rest.find(['\r', '\n']).unwrap_or(rest.len())
-        } else if is_secret(word) && rest.starts_with('>') && !before.ends_with("</") {
-            rest.find("</").unwrap_or(rest.len())
-        } else if starts_login(before, word, rest) {
-            rest.len()
-        } else {
-            0
-        };
-        let value = rest[..length].trim_start_matches('>');
-        if length > 0 && !(is_secret(word) && is_protocol_state(word, value)) {
+        let (before, rest) = (&text[..start], &text[start + word.len()..]);
+        start += piece.len();
+        (!word.is_empty()).then_some((before, word, rest))
+    })
+}
+
+/// The length of the value in a header or an XML element whose name is this word, if that is the name of a secret.
+fn value_length(before: &str, word: &str, rest: &str) -> Option<usize> {
+    let end = if (rest.starts_with(':') && is_secret(word)) || word == "Bearer" {
+        rest.find(['\r', '\n'])
+    } else if rest.starts_with('>') && is_secret(word) && !before.ends_with("</") {
+        rest.find("</")
+    } else {
+        return None;
+    };
+    Some(end.unwrap_or(rest.len()))
+}
+
+fn is_state(word: &str, value: &str) -> bool {
+    is_secret(word) && is_protocol_state(word, value.trim_start_matches('>'))
+}
+
+/// The values of fields and headers with the names of secrets.
+fn named(text: &str) -> Vec<Range<usize>> {
+    let mut found = secret_names::places(text);
+    for (before, word, rest) in words(text) {
+        if let Some(length) = value_length(before, word, rest)
+            && !is_state(word, &rest[..length])
+        {
+            let end = before.len() + word.len();
             found.push(end + 1..end + length);
         }
-        start += piece.len();
     }
-    overwrite(payload, found);
+    found
+}
+
+/// Where the credentials of a login begin in a packet.
+fn login(payload: &[u8]) -> Option<usize> {
+    // PostgreSQL's PasswordMessage and SASL responses
+    if let [b'p', 0, 0, _, _, ..] = payload {
+        return Some(5);
+    }
+    let text = as_text(payload);
+    let (before, word, _) = words(&text).find(|(before, word, rest)| {
+        starts_login(before, word, rest)
+            && value_length(before, word, rest).is_none()
+            && !is_state(word, rest)
+    })?;
+    Some(before.len() + word.len() + 1)
 }
 
 /// Whether a secret follows in a syntax whose end is unknown: a command of Redis, SASL, SQL, or a binary field.

@@ -75,6 +75,21 @@ fn secrets_are_overwritten() {
     assert!(in_variable("DB_HOST", "postgres").is_empty());
 }
 
+/// A segment with this sequence number.
+fn segment_at(sequence: u32, data: &[u8]) -> Packet {
+    let mut packet = segment(16, data);
+    packet.bytes[24..28].copy_from_slice(&sequence.to_be_bytes());
+    packet
+}
+
+#[test]
+fn a_part_of_a_secret_is_overwritten_beside_a_gap_and_in_a_forged_segment() {
+    let packets = [(0, "a known-XX"), (100, "XX-value b"), (100, "known-XXX-value"), (110, "c")];
+    let capture = saved(packets.map(|(sequence, data)| segment_at(sequence, data.as_bytes())));
+    let payloads = Vec::from_iter(capture.packets.iter().map(Packet::payload));
+    assert_eq!(payloads, ["a ********", "******** b", "***************", "c"].map(str::as_bytes));
+}
+
 #[test]
 fn a_token_stays_only_if_it_is_a_counter() {
     for (data, stays) in [
@@ -130,6 +145,27 @@ fn a_capture_is_bounded() {
 
 proptest! {
     #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
+    #[test]
+    fn no_cut_of_a_stream_uncovers_a_secret(
+        (size, before_wrap) in (1..40_usize, 0..100_u32),
+        retransmitted in vec((0..60_usize, 1..20_usize), 0..4),
+        order in any::<u32>(),
+    ) {
+        let stream = b"beat known-XXX-value\nAuthorization: Basic XXX\r\n{\"password\":\"XXX\",\"end\":1}\n";
+        let cuts = (0..stream.len()).step_by(size).map(|start| (start, size)).chain(retransmitted);
+        let mut cuts = Vec::from_iter(cuts);
+        cuts.sort_by_key(|(start, _)| (*start as u32 + 1).wrapping_mul(order));
+        let packets = cuts.iter().map(|(start, size)| {
+            let data = &stream[*start..stream.len().min(start + size)];
+            segment_at((*start as u32).wrapping_sub(before_wrap), data)
+        });
+        for (packet, (start, _)) in saved(packets).packets.iter().zip(&cuts) {
+            let payload = packet.payload();
+            prop_assert!(!payload.contains(&b'X'), "{}", payload.escape_ascii());
+            prop_assert!(*start > 0 || payload[0] == b'b');
+        }
+    }
 
     #[test]
     fn a_damaged_packet_keeps_its_length_and_stays_text(

@@ -1,0 +1,207 @@
+//! Finds the variables that a workload's commands set themselves, because their values may be secrets.
+//!
+//! Besides the commands it reads the shell scripts and `.env` files that they name, and Cargo's configuration if they start
+//! Cargo. `chaos test` passes a tool's variables through such a script. No other file is read: a pack has each file that
+//! an exact run opened, so only those qualify that the command opens anyway.
+
+#![allow(clippy::disallowed_methods, reason = "the values are in the user's files")]
+
+use chaos::plan::server::ServerPlan;
+use std::path::{Path, PathBuf};
+use std::{env, fs};
+
+/// A name and its value.
+pub(super) type Variable = (String, String);
+
+const LARGEST_FILE: u64 = 1 << 20;
+/// After these words, `NAME=VALUE` still sets a variable.
+const PREFIXES: [&str; 8] = ["exec", "env", "export", "readonly", "then", "else", "do", "{"];
+
+pub(super) fn of(plan: &ServerPlan) -> Vec<Variable> {
+    let mut found = Found::default();
+    for command in plan.commands() {
+        found.scan(command);
+    }
+    let Found { mut variables, mut files, starts_cargo } = found;
+    // The commands of containers name the files of their images.
+    if plan.is_self_contained() {
+        return variables;
+    }
+    files.sort();
+    files.dedup();
+    for text in files.iter().filter_map(|file| read(Path::new(file))) {
+        let mut found = Found::default();
+        found.scan(&text);
+        variables.extend(found.variables);
+    }
+    if starts_cargo {
+        let home = plan.test.as_ref().and_then(|test| {
+            let default = || Some(Path::new(test.variables.get("HOME")?).join(".cargo"));
+            test.variables.get("CARGO_HOME").map(PathBuf::from).or_else(default)
+        });
+        let here = env::current_dir().unwrap_or_default();
+        for directory in here.ancestors().map(|directory| directory.join(".cargo")).chain(home) {
+            let text =
+                ["config", "config.toml"].iter().find_map(|name| read(&directory.join(name)));
+            variables.extend(of_cargo(&text.unwrap_or_default()));
+        }
+    }
+    variables
+}
+
+fn read(path: &Path) -> Option<String> {
+    let metadata = fs::metadata(path).ok()?;
+    let is_script = metadata.is_file() && metadata.len() <= LARGEST_FILE;
+    is_script.then(|| fs::read_to_string(path).ok())?
+}
+
+#[derive(Default)]
+struct Found {
+    variables: Vec<Variable>,
+    /// Shell scripts and `.env` files.
+    files: Vec<String>,
+    starts_cargo: bool,
+}
+
+impl Found {
+    fn scan(&mut self, script: &str) {
+        let (mut may_assign, mut previous) = (false, String::new());
+        for Word { text, is_first, is_expanded } in words(script) {
+            may_assign |= is_first;
+            let name = text.rsplit(['/', '=']).next().unwrap_or_default();
+            match text.split_once('=') {
+                Some((name, value)) if may_assign && is_variable(name) => {
+                    if !is_expanded {
+                        self.variables.push((name.to_owned(), value.to_owned()));
+                    }
+                }
+                _ if may_assign && PREFIXES.contains(&&*text) => {}
+                _ => {
+                    may_assign = false;
+                    self.starts_cargo |= name == "cargo";
+                    if previous == "-c" {
+                        self.scan(&text);
+                    } else if [".sh", ".env"].iter().any(|end| name.ends_with(end))
+                        || name.starts_with(".env.")
+                    {
+                        self.files.push(text.trim_start_matches("--env-file=").to_owned());
+                    }
+                }
+            }
+            previous = text;
+        }
+    }
+}
+
+fn is_variable(name: &str) -> bool {
+    !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
+}
+
+/// A word of a shell script, without its quotes.
+#[derive(Default)]
+struct Word {
+    text: String,
+    /// Whether it begins a command.
+    is_first: bool,
+    /// Whether the shell would replace a part of it.
+    is_expanded: bool,
+}
+
+/// Unlike `shlex`, this keeps the starts of commands, and accepts a quote that is never closed, as in a here-document.
+fn words(script: &str) -> Vec<Word> {
+    let (mut all, mut word) = (Vec::new(), Word { is_first: true, ..Word::default() });
+    let (mut chars, mut quote) = (script.chars().chain(['\n']), None);
+    while let Some(next) = chars.next() {
+        match (quote, next) {
+            (None, '\'' | '"') => quote = Some(next),
+            (Some(open), _) if open == next => quote = None,
+            (Some('\''), _) => word.text.push(next),
+            (_, '\\') => word.text.extend(chars.next().filter(|escaped| *escaped != '\n')),
+            (None, '#') if word.text.is_empty() => {
+                chars.find(|skipped| *skipped == '\n');
+                word.is_first = true;
+            }
+            (None, ' ' | '\t' | '\r' | '\n' | ';' | '&' | '|' | '(' | ')') => {
+                if !word.text.is_empty() {
+                    all.push(std::mem::take(&mut word));
+                }
+                word.is_first |= !matches!(next, ' ' | '\t');
+            }
+            _ => {
+                word.is_expanded |= matches!(next, '$' | '`');
+                word.text.push(next);
+            }
+        }
+    }
+    all
+}
+
+/// The table `env` of Cargo's configuration. An entry is a string, or a table with a `value`.
+fn of_cargo(config: &str) -> Vec<Variable> {
+    let (mut table, mut variables) = ("", Vec::new());
+    for line in config.lines().map(str::trim) {
+        if let Some(header) = line.strip_prefix('[') {
+            table = header.split(']').next().unwrap_or_default().trim();
+        } else if let Some((key, rest)) = line.split_once('=') {
+            let path = format!("{table}.{}", key.trim()).replace('"', "");
+            let name = path.trim_start_matches('.').strip_prefix("env.");
+            let name = name.map(|name| name.trim_end_matches(".value").to_owned());
+            variables.extend(name.zip(first_string(rest)));
+        }
+    }
+    variables
+}
+
+fn first_string(toml: &str) -> Option<String> {
+    let quoted = &toml[toml.find(['"', '\''])?..];
+    match quoted.strip_prefix('\'') {
+        Some(literal) => literal.split('\'').next().map(str::to_owned),
+        None => serde_json::Deserializer::from_str(quoted).into_iter().next()?.ok(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Found, Variable, of_cargo};
+    use proptest::prelude::*;
+    use proptest::test_runner::RngSeed;
+
+    fn scanned(script: &str) -> Found {
+        let mut found = Found::default();
+        found.scan(script);
+        found
+    }
+
+    fn listed(variables: &[Variable]) -> Vec<String> {
+        variables.iter().map(|(name, value)| format!("{name}={value}")).collect()
+    }
+
+    #[test]
+    fn only_literal_assignments_count() {
+        let found = scanned(
+            "# it's A=0\nB=1 C=\"2 3\" ./t.sh D=4; export F='$5' E=$(cat e)\necho G=6 && sh -c 'H=7 cargo t'
+             node --env-file=.env.test",
+        );
+        assert_eq!(listed(&found.variables), ["B=1", "C=2 3", "F=$5", "H=7"]);
+        assert_eq!(found.files, ["./t.sh", ".env.test"]);
+        assert!(found.starts_cargo);
+    }
+
+    #[test]
+    fn each_form_of_a_variable_of_cargo_is_read() {
+        let config = "env.A = '1'\n[alias]\nb = \"2\"\n[env]\n# E = \nC = { force = true, value = \"3\\\"\" } # x
+            [env.D]\nvalue = \"4\"\nforce = true";
+        assert_eq!(listed(&of_cargo(config)), ["A=1", "C=3\"", "D=4"]);
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
+        #[test]
+        fn a_quoted_value_is_read_as_it_was(value in r#"[a-c '"$`\\#;=é\n]{0,12}"#) {
+            let word = format!("A={value}");
+            let found = scanned(&format!("exec env {} \"$@\"", shell_escape::unix::escape(word.as_str().into())));
+            prop_assert_eq!(listed(&found.variables), [word]);
+        }
+    }
+}
