@@ -178,7 +178,8 @@ fn has_a_reporter(runner: &str, filter: &str) -> Home {
     let passed = run("good").code(0).json();
     assert!(passed["tests"][0]["name"].as_str().unwrap().ends_with("good"), "{passed}");
     let failed = run("bad").code(1);
-    assert!(failed.out.contains("bad failed: ") && failed.out.contains("got 3"), "{failed}");
+    assert!(failed.out.contains("bad failed: a.test.js:2: "), "{failed}");
+    assert!(failed.out.contains("got 3"), "{failed}");
     run("nope").code(2);
     home
 }
@@ -190,7 +191,13 @@ fn jest_has_a_reporter() {
 
 #[test(slow, needs(Namespaces, Program("vitest")))]
 fn vitest_has_a_reporter() {
-    has_a_reporter("vitest run --globals", "-t");
+    let home = has_a_reporter("vitest run --globals", "-t");
+    home.write(
+        "a.test.js",
+        "describe('s', () => { it('a', () => {}); it.skip('ab', () => {}); });",
+    );
+    let ended = home.uncached("test -n 1 --real-time -- vitest run --globals -t", &["s > a"]);
+    assert!(ended.code(0).out.contains("[tests-skipped]"));
 }
 
 #[test(slow, needs(Namespaces, Program("mocha")))]
@@ -215,6 +222,33 @@ fn pytest_names_the_test_that_crashed_and_counts_skipped_ones() {
         idle.words().contains("1 test was skipped in every run: `test_a.py::test_db`"),
         "{idle}"
     );
+}
+
+/// The fixture reports a subtest as pytest 9 does, so that older versions can run this too.
+#[test(slow, needs(Namespaces, PythonModule("pytest")))]
+fn a_subtest_of_pytest_that_now_skips_is_not_fixed() {
+    let home = Home::new();
+    let source = r#"
+import pytest, types
+@pytest.fixture
+def subtest(request):
+    def run(row, body):
+        call = pytest.CallInfo.from_call(body, "call")
+        report = pytest.TestReport.from_item_and_call(request.node, call)
+        report.context = types.SimpleNamespace(msg=None, kwargs={"row": row})
+        request.node.ihook.pytest_runtest_logreport(report=report)
+    return run
+def test_rows(subtest):
+    subtest(1, lambda: None)
+    subtest(2, lambda: pytest.fail("got 3"))
+"#;
+    home.write("test_a.py", source);
+    let found = home.uncached("test -n 1 --seed 1 --real-time -- /usr/bin/python3 -m pytest", &[]);
+    let run = home.campaign("reports").join("runs/1");
+    assert!(found.code(1).out.contains("test_a.py::test_rows failed"));
+    home.write("test_a.py", &source.replace("pytest.fail", "pytest.skip"));
+    let ended = home.uncached("replay --verify", &[run.to_str().unwrap()]).code(3);
+    assert!(ended.words().contains("`test_a.py::test_rows/row=2` was skipped"), "{ended}");
 }
 
 #[test(needs(Namespaces))]
@@ -249,6 +283,73 @@ fn tests_get_the_variables_that_cargo_adds_and_no_run_saves_them() {
     let plan = home.run_file("reports", "plan.json");
     assert!(!plan.contains("hunter2"), "{plan}");
     cargo("--env DB=other").code(1);
+}
+
+#[test(slow, needs(Namespaces, Program("cargo")))]
+fn cargo_runs_a_library_before_its_namesake_and_leaks_no_variable() {
+    let home = Home::new();
+    fs::create_dir_all(home.path().join(".cargo")).unwrap();
+    fs::create_dir(home.path().join("src")).unwrap();
+    home.write(".cargo/config.toml", "[env]\nAPI_TOKEN = 'MADEUP-by-cargo'\n");
+    home.write("src/lib.rs", r#"#[test] fn t() { panic!("{:?}", std::env::var("API_TOKEN")) }"#);
+    home.write("src/main.rs", "fn main() {}\n#[test] fn t() {}");
+    // The hashes in the names of the programs depend on the version.
+    for version in ["0.1.0", "0.1.1", "0.1.2"] {
+        home.write(
+            "Cargo.toml",
+            &format!("[package]\nname = 'a'\nversion = '{version}'\n[workspace]"),
+        );
+        let line = "test -n 1 --real-time -- cargo test --target-dir=target";
+        let ended = home.uncached(line, &[]).code(1);
+        assert!(ended.out.contains("✗ a::a > t failed"), "{ended}");
+        assert!(ended.out.contains(r#"Ok("***")"#), "{ended}");
+    }
+}
+
+#[test(needs(Namespaces, Mounts))]
+fn a_secret_that_a_script_sets_is_hidden_even_in_part() {
+    let home = Home::new();
+    home.write(
+        "t.sh",
+        "export API_TOKEN=MADEUP-in-a-script\necho \"got ${API_TOKEN%-script}.\"; false",
+    );
+    let ended = shell(&home, "--real-time", "sh t.sh").code(1);
+    assert!(ended.out.contains("got ***."), "{ended}");
+    assert_eq!(home.run_file("reports", "nodes/n1/stderr.log"), "got ***.\n");
+}
+
+#[test(slow, needs(Namespaces, Program("go")))]
+fn the_message_of_go_is_its_error_and_not_a_later_log_line() {
+    let home = Home::new();
+    home.write("go.mod", "module ex\n");
+    let test = "func TestA(t *testing.T) {\nt.Errorf(\"got 3\")\nt.Log(\"done\")\n}";
+    home.write("a_test.go", &format!("package ex\nimport \"testing\"\n{test}"));
+    let ended = home.uncached("test -n 1 --real-time -- go test", &[]).code(1);
+    assert!(ended.out.contains("\n  a_test.go:4: got 3"), "{ended}");
+}
+
+#[test(needs(Namespaces, Mounts))]
+fn an_accepted_test_covers_no_failure_that_is_only_counted() {
+    let home = Home::with(
+        "target: { test: { run: cat out; exit $CODE }, env: [CODE] }\naccept: { tests/known: by design }",
+    );
+    for (name, failures, exit, code) in
+        [("known", 1, "1", 0), ("known", 2, "1", 1), ("", 1, "0", 2)]
+    {
+        let first = if name.is_empty() { "" } else { "test known ... FAILED\n" };
+        let summary = format!("test result: FAILED. 0 passed; {failures} failed");
+        home.write("out", &format!("running {failures} tests\n{first}{summary}\n"));
+        let mut command = home.command(&["run", "w.yaml", "--real-time", "--no-shrink"]);
+        let ended = Ended::from(command.env("CODE", exit).output().unwrap()).code(code);
+        assert_eq!(ended.out.contains("tests/1-unnamed-failure"), code == 1, "{ended}");
+    }
+}
+
+#[test(slow, needs(Kernel))]
+fn a_workload_with_a_test_gets_exact_runs() {
+    let home = Home::with("target: { test: { run: 'false' } }");
+    let ended = home.uncached("run w.yaml --no-shrink", &[]).code(1);
+    assert!(ended.replay().ends_with(" --exact"), "{ended}");
 }
 
 #[test(needs(Namespaces))]
@@ -301,15 +402,17 @@ fn any_runner_can_give_junit_xml() {
 
 #[test(needs(Namespaces, Mounts))]
 fn a_missing_kernel_is_a_warning_that_can_be_denied() {
-    let home = Home::new();
-    let test = |flags: &[&str]| {
-        let line = ["test", "-n1", "--deny-warnings", "--format=json"];
-        let mut command =
-            home.command(&[&line, flags, &["--", r"printf 'ok 1 - a\n1..1\n'"]].concat());
-        Ended::from(command.env("CHAOS_KERNEL", "none").output().unwrap())
-    };
-    assert_eq!(codes(&test(&[]).code(2)), ["unknown no-kernel"]);
-    assert_eq!(codes(&test(&["--real-time"]).code(0)), ["note nothing-varied"]);
+    let home = Home::with("target: { test: { run: cat tap } }");
+    home.write("tap", "ok 1 - a\n1..1\n");
+    for (subcommand, target) in [("test", &["--", "cat", "tap"][..]), ("run", &["w.yaml"])] {
+        let test = |flags: &[&str]| {
+            let line = [subcommand, "-n1", "--deny-warnings", "--format=json"];
+            let mut command = home.command(&[&line, flags, target].concat());
+            Ended::from(command.env("CHAOS_KERNEL", "none").output().unwrap())
+        };
+        assert_eq!(codes(&test(&[]).code(2)), ["unknown no-kernel"]);
+        assert_eq!(codes(&test(&["--real-time"]).code(0)), ["note nothing-varied"]);
+    }
 }
 
 #[test(needs(Namespaces, Mounts))]

@@ -71,6 +71,8 @@ pub(super) enum TestEvent {
         executed: usize,
         skipped: usize,
     },
+    /// The number of failures according to a summary. Those of several summaries add up.
+    CountedFailures(usize),
     /// The runner gave up because it found no test.
     FoundNothing,
     /// So many announced tests have no result yet.

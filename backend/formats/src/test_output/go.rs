@@ -1,7 +1,7 @@
 //! Go: `go test -json`, and the protocol of `go doc cmd/test2json`, with or without its framing.
 //!
 //! Subtests count as their parent, unless they are skipped. Go prints `t.Log` like `t.Error`, so the message of a test
-//! is the last that it logged before `t.Fatal` began its deferred calls.
+//! is the last that it logged before `t.Fatal` began its deferred calls, apart from the known calls of `t.Log`.
 
 use super::Reader;
 use super::events::{Evidence, TestEvent};
@@ -10,7 +10,7 @@ use super::words::{LONGEST_MESSAGE, brief, outcome};
 use chaos_plan::facts::notes::TestOutcome::{Failed, Skipped};
 use serde::Deserialize;
 use std::borrow::Cow;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// With `-test.v=test2json` it precedes the lines of the package `testing`.
 const FRAME: char = '\x16';
@@ -27,15 +27,26 @@ pub fn without_framing(line: &[u8]) -> Cow<'_, [u8]> {
     }
 }
 
+/// An entry of a test's log.
+struct Entry {
+    text: String,
+    /// Whether it is known to come from `t.Log`, and so explains no failure.
+    is_log: bool,
+    /// Whether it is the test's latest entry, which further lines continue.
+    is_latest: bool,
+}
+
 #[derive(Default)]
 pub(super) struct Go {
+    /// See [`super::GO_LOGS`].
+    log_calls: BTreeSet<String>,
     is_framed: bool,
     is_verbose: bool,
     /// Whether the present test program has selected no test. Its summary says so only if a package was named.
     is_idle: bool,
     /// The test that output belongs to.
     current: String,
-    logged: BTreeMap<String, String>,
+    logged: BTreeMap<String, Entry>,
     /// The test that is making its deferred calls. Go attributes the log lines of these to its own `panic.go`.
     unwinding: Option<String>,
     /// By top-level test, the innermost of its subtests that failed first.
@@ -100,6 +111,17 @@ impl Reader for Go {
 }
 
 impl Go {
+    pub(super) fn with_logs(places: &str) -> Go {
+        Go { log_calls: places.split_whitespace().map(str::to_owned).collect(), ..Go::default() }
+    }
+
+    fn log(&mut self, test: String, text: &str, is_log: bool) {
+        match self.logged.get_mut(&test) {
+            Some(earlier) if is_log && !earlier.is_log => earlier.is_latest = false,
+            _ => _ = self.logged.insert(test, Entry { text: brief(text), is_log, is_latest: true }),
+        }
+    }
+
     fn json(&mut self, line: &str, known: &Results, events: &mut Vec<TestEvent>) -> Option<()> {
         let Event { action, package: name, test, output, elapsed } =
             serde_json::from_str(line).ok()?;
@@ -228,7 +250,7 @@ impl Go {
     fn explain(&self, events: &mut Vec<TestEvent>) -> Option<()> {
         let test = top(&self.current);
         let message = self.logged.get(self.blamed.get(test)?).or_else(|| self.logged.get(test))?;
-        events.push(TestEvent::revised(test, message));
+        events.push(TestEvent::revised(test, &message.text));
         Some(())
     }
 
@@ -262,11 +284,14 @@ impl Go {
             return None;
         } else if place.contains(".go:") && place.ends_with(':') {
             (self.logged.len() < 10 * MOST_RUNNING).then_some(())?;
-            self.logged.insert(self.current.clone(), brief(text));
+            let call = place.trim_end_matches(':').rsplit('/').next()?;
+            let is_log = self.log_calls.contains(call);
+            self.log(self.current.clone(), text, is_log);
         } else if line.starts_with("        ") && !text.starts_with("Error Trace:") {
-            let message =
-                self.logged.get_mut(&self.current).filter(|it| it.len() < LONGEST_MESSAGE);
-            message?.extend([" ", &brief(text)]);
+            let entry = self.logged.get_mut(&self.current)?;
+            if entry.is_latest && entry.text.len() < LONGEST_MESSAGE {
+                entry.text.extend([" ", &brief(text)]);
+            }
         }
         // Without `-v` the log follows the result.
         (!self.is_verbose).then(|| self.explain(events))?
@@ -285,10 +310,8 @@ impl Go {
             (self.stacks, self.seeks_hang) = (Some(2), !self.is_verbose && self.has_failure);
             events.push(TestEvent::TimedOut);
         } else if line.starts_with("panic: ") && line.contains(" [recovered") {
-            self.logged.insert(
-                self.blamed.get(top(&self.current)).unwrap_or(&self.current).clone(),
-                brief(line),
-            );
+            let test = self.blamed.get(top(&self.current)).unwrap_or(&self.current);
+            self.log(test.clone(), line, false);
             self.explain(events);
             // The test has just failed. `-json` may hold its result back.
             let test = top(&self.current);

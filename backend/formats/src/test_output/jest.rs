@@ -2,6 +2,7 @@
 
 use super::Reader;
 use super::events::TestEvent;
+use super::javascript::Thrown;
 use super::results::Results;
 use super::words::count;
 
@@ -9,7 +10,7 @@ use super::words::count;
 pub(super) struct Jest {
     /// The file whose failures follow.
     file: Option<String>,
-    failed: Option<String>,
+    failed: Option<Thrown>,
 }
 
 impl Reader for Jest {
@@ -19,6 +20,7 @@ impl Reader for Jest {
                 executed: count(totals, &["passed", "failed"]),
                 skipped: count(totals, &["skipped", "todo"]),
             });
+            events.push(TestEvent::CountedFailures(count(totals, &["failed"])));
             *self = Jest::default();
         } else if let Some(files) = line.strip_prefix("Test Suites: ") {
             // `1 failed, 1 of 3 total`
@@ -29,6 +31,7 @@ impl Reader for Jest {
             let is_error = !line.ends_with("code 0");
             events.push(if is_error { TestEvent::FoundNothing } else { TestEvent::END });
         } else if let Some((word @ ("PASS" | "FAIL"), file)) = line.trim_start().split_once(' ') {
+            self.failed = None;
             self.file = file
                 .trim()
                 .trim_start_matches("./")
@@ -39,9 +42,9 @@ impl Reader for Jest {
         } else if let Some(name) = line.strip_prefix("  ● ").filter(|it| *it != "Console") {
             let name = format!("{} > {}", self.file.as_ref()?, name.replace(" › ", " > "));
             events.push(TestEvent::failed(&name));
-            self.failed = Some(name);
+            self.failed = Some(Thrown::by(&name));
         } else {
-            events.push(TestEvent::message(self.failed.as_ref()?, line));
+            events.push(self.failed.as_mut()?.line(line)?);
         }
         Some(())
     }

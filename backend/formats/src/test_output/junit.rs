@@ -3,7 +3,7 @@
 use super::Reader;
 use super::events::TestEvent;
 use super::results::Results;
-use super::words::number;
+use super::words::{count, number};
 
 #[derive(Default)]
 pub(super) struct Junit {
@@ -36,11 +36,16 @@ impl Reader for Junit {
             || (line.starts_with("[ERROR] Failed to execute goal") && line.contains(": No tests "))
         {
             events.push(TestEvent::FoundNothing);
+        } else if number(line).is_some() && line.contains(" completed, ") && line.contains(" test")
+        {
+            // Gradle's `3 tests completed, 1 failed`.
+            events.push(TestEvent::CountedFailures(count(line, &["failed"])));
         } else if let Some((_, totals)) = line.split_once("Tests run: ") {
             // Surefire's. Those of single classes go on with a time.
             let skipped = totals.split_once("Skipped: ")?.1.parse().unwrap_or(0);
             events.push(TestEvent::WritesReports);
             (!totals.contains("Time")).then_some(())?;
+            events.push(failures(totals));
             events.push(TestEvent::Summary {
                 executed: number(totals)?.saturating_sub(skipped),
                 skipped,
@@ -52,9 +57,17 @@ impl Reader for Junit {
     }
 }
 
+/// The failures in `3, Failures: 1, Errors: 1`.
+fn failures(totals: &str) -> TestEvent {
+    let after = |label| number(totals.split_once(label)?.1);
+    let counts = ["Failures: ", "Errors: "].into_iter().filter_map(after);
+    TestEvent::CountedFailures(counts.fold(0, usize::saturating_add))
+}
+
 impl Junit {
     fn core(&mut self, line: &str, events: &mut Vec<TestEvent>) -> Option<()> {
         if let Some(ran) = line.strip_prefix("OK (").or_else(|| line.strip_prefix("Tests run: ")) {
+            events.push(failures(ran));
             events.push(TestEvent::Summary {
                 executed: number(ran)?,
                 skipped: std::mem::take(self).ignored,
@@ -80,8 +93,11 @@ impl Junit {
     fn console(&mut self, line: &str, events: &mut Vec<TestEvent>) -> Option<()> {
         if let Some(total) = line.strip_prefix("[ ").and_then(|it| it.strip_suffix(" ]")) {
             match total.trim().split_once(" tests ")? {
-                (count, "successful" | "failed") => {
-                    events.push(TestEvent::Summary { executed: number(count)?, skipped: 0 });
+                (count, word @ ("successful" | "failed")) => {
+                    let executed = number(count)?;
+                    events.push(TestEvent::Summary { executed, skipped: 0 });
+                    events
+                        .extend((word == "failed").then_some(TestEvent::CountedFailures(executed)));
                 }
                 (count, "skipped" | "aborted") => {
                     events.push(TestEvent::Summary { executed: 0, skipped: number(count)? });

@@ -80,6 +80,7 @@ impl Reader for Libtest {
                 executed: count(summary, &["passed", "failed", "measured"]),
                 skipped: count(summary, &["ignored"]),
             });
+            events.push(TestEvent::CountedFailures(count(summary, &["failed"])));
             if count(summary, &["passed", "failed", "measured", "ignored"]) < self.announced {
                 events.push(TestEvent::StoppedEarly);
             }
@@ -142,7 +143,10 @@ impl Libtest {
 fn json(event: &Value, events: &mut Vec<TestEvent>) -> Option<()> {
     match (event["type"].as_str()?, event["event"].as_str()?, event["name"].as_str()) {
         ("suite", "started", _) => events.extend([TestEvent::Launched, TestEvent::Banner]),
-        ("suite", ..) => events.extend([TestEvent::Concluded, TestEvent::END]),
+        ("suite", ..) => {
+            let failed = TestEvent::CountedFailures(event["failed"].as_u64().unwrap_or(0) as usize);
+            events.extend([failed, TestEvent::Concluded, TestEvent::END]);
+        }
         ("test", "started", Some(name)) => events.push(TestEvent::Started(name.to_owned())),
         ("test", word, Some(name)) => {
             events.push(TestEvent::finished(

@@ -2,6 +2,7 @@
 
 use super::Reader;
 use super::events::TestEvent;
+use super::javascript::Thrown;
 use super::results::Results;
 use super::words::{brief, number};
 
@@ -11,7 +12,7 @@ pub(super) struct Mocha {
     failing: usize,
     /// It has a line for each suite, and ends in a colon.
     title: Option<String>,
-    failed: Option<String>,
+    failed: Option<Thrown>,
 }
 
 impl Reader for Mocha {
@@ -22,20 +23,24 @@ impl Reader for Mocha {
         let text = line.strip_prefix("  ")?;
         match number(text).zip(text.split_once(' ')) {
             Some((passed, (_, rest))) if rest.starts_with("passing (") => {
+                self.failed = None;
                 events.push(TestEvent::Summary { executed: passed, skipped: 0 });
             }
             _ if !known.is_identified() => {}
             Some((skipped, (_, "pending"))) => {
                 events.push(TestEvent::Summary { executed: 0, skipped });
             }
-            Some((failing, (_, "failing"))) => self.failing = failing,
+            Some((failing, (_, "failing"))) => {
+                self.failing = failing;
+                events.push(TestEvent::CountedFailures(failing));
+            }
             Some((_, (index, title))) if index.ends_with(')') && self.failing > 0 => {
                 (self.failing, self.title) = (self.failing - 1, Some(title.to_owned()));
             }
             _ if let Some(title) = &mut self.title => {
                 *title = format!("{} > {}", brief(title), text.trim());
             }
-            _ => events.push(TestEvent::message(&self.failed.take()?, text)),
+            _ => events.push(self.failed.as_mut()?.line(line)?),
         }
         let title = self.title.take_if(|it| it.ends_with(':'))?;
         let name = title.strip_suffix(':')?;
@@ -47,7 +52,7 @@ impl Reader for Mocha {
             events.push(TestEvent::StoppedEarly);
         }
         events.push(TestEvent::failed(name));
-        self.failed = Some(name.to_owned());
+        self.failed = Some(Thrown::by(name));
         Some(())
     }
 }

@@ -8,10 +8,12 @@
 //! * If the user [names the reports](TestScanner::with_reports), only those show that tests passed.
 //! * Text counts only if its runner has identified itself, by a banner or a summary. From the one to the other no other
 //!   reader sees the output, because tests may print anything.
+//! * If a runner counts more failures than were named, the rest are [a failure of their own](TestScanner::unnamed_failures).
 
 mod events;
 mod fail_fast;
 mod go;
+mod javascript;
 mod jest;
 mod junit;
 mod junit_xml;
@@ -54,6 +56,12 @@ pub const REPORTERS: &str = "CHAOS_TEST_REPORTERS";
 
 /// If a test command has this variable, its runner is known to name each test. So silence means that it ran none.
 pub const IS_VERBOSE: &str = "CHAOS_TEST_IS_VERBOSE";
+
+/// Begins the comment with which a test command may end. It lists the calls of `t.Log` in its Go tests, each as `file:line`.
+pub const GO_LOGS: &str = "\n# t.Log is called in ";
+
+/// The number of failures after the first that a run stores by name.
+const MOST_OTHER_FAILURES: usize = 50;
 
 /// The bytes of a report that are read.
 pub const LARGEST_REPORT: usize = 64 << 20;
@@ -133,6 +141,8 @@ pub struct Diagnosis {
     pub also_unfinished: Vec<Unfinished>,
     /// Whether a test program died or timed out after that test had its result, and no test is known to have caused that.
     pub has_unexplained_exit: bool,
+    /// See [`TestScanner::unnamed_failures`]. It is 0 unless a test is known to have failed.
+    pub unnamed_failures: usize,
     /// Whether some tests may not have run, as far as the output or the command line shows.
     pub stopped_early: bool,
 }
@@ -177,6 +187,17 @@ impl TestScanner {
             "the command wrote no JUnit XML with a test to `{pattern}`: check that path and the runner's filter. Older files do not count"
         );
         TestScanner { missing_reports: Some(missing), ..TestScanner::default() }
+    }
+
+    /// Prepares for the output of this shell command, which may list [`GO_LOGS`].
+    #[must_use]
+    pub fn for_script(mut self, script: &str) -> TestScanner {
+        if let Some((_, places)) = script.rsplit_once(GO_LOGS)
+            && let Some(text) = self.texts.iter_mut().find(|text| text.runner == Runner::Go)
+        {
+            text.reader = Box::new(go::Go::with_logs(places));
+        }
+        self
     }
 
     /// Reads a line of the command's output.
@@ -300,12 +321,17 @@ LARGEST_REPORT >> 20
         named.into_iter().chain(others)
     }
 
+    /// The structured results that replace the text of a runner.
+    fn replacement(&self, runner: Runner) -> Option<&Results> {
+        let of = |runner| self.structured.get(&runner).filter(|results| results.is_identified());
+        match runner {
+            Runner::Tap => of(Runner::Mocha).or_else(|| of(Runner::Vitest)),
+            _ => of(runner),
+        }
+    }
+
     fn recognized(&self) -> impl Iterator<Item = &Results> {
-        let has = |runner| self.structured.get(&runner).is_some_and(|it| it.is_identified());
-        let is_replaced = move |runner| {
-            has(runner) || (runner == Runner::Tap && (has(Runner::Mocha) || has(Runner::Vitest)))
-        };
-        let texts = self.texts.iter().filter(move |it| !is_replaced(it.runner));
+        let texts = self.texts.iter().filter(|text| self.replacement(text.runner).is_none());
         let runners = self.structured.values().chain(texts.map(|it| &it.results));
         runners.chain([&self.notices]).filter(|it| it.is_identified())
     }
@@ -358,21 +384,39 @@ LARGEST_REPORT >> 20
 
     /// A sentence for each of the next tests that failed after the first, by name.
     pub fn other_failures(&self) -> BTreeMap<String, String> {
-        const MOST: usize = 50;
         let summary = |Case { result: TestResult { name, .. }, message, .. }: &Case| {
             let message = message.as_ref().map(|it| format!(": {it}")).unwrap_or_default();
             (name.clone(), format!("{name} failed{message}"))
         };
-        let others = self
-            .sources()
-            .flat_map(Results::failures)
-            .filter(|it| Some(&*it.result.name) != self.failed());
-        others.take(MOST).map(summary).collect()
+        self.later_failures().take(MOST_OTHER_FAILURES).map(summary).collect()
     }
 
-    /// The worst result of each subtest that was not skipped.
+    fn later_failures(&self) -> impl Iterator<Item = &Case> {
+        let first = self.failed();
+        let all = self.sources().flat_map(Results::failures);
+        all.filter(move |case| Some(&*case.result.name) != first)
+    }
+
+    /// The number of failures that a summary counts, but that neither the first failure nor the other ones name.
+    pub fn unnamed_failures(&self) -> usize {
+        let in_reports = self.named_reports().map_or(0, |reports| reports.named_failures);
+        let unnamed = |Text { runner, results, .. }: &Text| {
+            let names = self.replacement(*runner).unwrap_or(results);
+            let counted = if names.is_identified() { results.counted_failures } else { 0 };
+            counted.saturating_sub(names.named_failures.max(in_reports))
+        };
+        let left_out = self.later_failures().skip(MOST_OTHER_FAILURES).count();
+        self.texts.iter().map(unnamed).fold(left_out, usize::saturating_add)
+    }
+
+    /// Whether a summary counts a failure. One that structured results replace may be that of a runner which a test started.
+    pub fn counts_failure(&self) -> bool {
+        self.recognized().any(|results| results.counted_failures > 0)
+    }
+
+    /// The worst result of each subtest. A skipped one of Go is a test instead.
     pub fn subtests(&self) -> BTreeMap<String, chaos_plan::facts::notes::TestOutcome> {
-        self.sources().flat_map(|results| results.subtests.clone()).collect()
+        self.sources().flat_map(Results::subtests).collect()
     }
 
     /// The first test that failed.
@@ -425,6 +469,9 @@ LARGEST_REPORT >> 20
                 unfinished.is_empty() && (self.is_killed || self.sources().any(Results::has_died));
         } else if !unfinished.is_empty() {
             (diagnosis.test, diagnosis.is_unfinished) = (Some(unfinished.remove(0).name), true);
+        }
+        if diagnosis.test.is_some() {
+            diagnosis.unnamed_failures = self.unnamed_failures();
         }
         Diagnosis { also_unfinished: unfinished, ..diagnosis }
     }

@@ -19,6 +19,11 @@ impl Reader for Newman {
         // `--disable-unicode` has the second.
         if let Some(row) = text.strip_prefix(['│', '|']) {
             let (label, rest) = row.split_once(['│', '|'])?;
+            if self.has_table && ["requests", "assertions"].contains(&label.trim()) {
+                let failed =
+                    rest.split(['│', '|']).nth(1).and_then(|cell| number(cell.trim_start()));
+                events.extend(failed.map(TestEvent::CountedFailures));
+            }
             match (label.trim(), number(rest.trim_start())?) {
                 ("iterations", _) => self.has_table = true,
                 ("requests", executed) if self.has_table => {

@@ -48,7 +48,10 @@ impl Nextest {
                 if rest.split(' ').next()?.contains('/') {
                     events.push(TestEvent::StoppedEarly);
                 }
-                events.push(TestEvent::Idle);
+                events.extend([
+                    TestEvent::CountedFailures(count(rest, &["failed"])),
+                    TestEvent::Idle,
+                ]);
                 events.push(TestEvent::Summary {
                     executed: count(rest, &["passed", "failed"]),
                     skipped: count(rest, &["skipped"]),

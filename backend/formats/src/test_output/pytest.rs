@@ -31,10 +31,19 @@ impl Reader for Pytest {
                 || count(totals, &["skipped", "deselected"]) > 0;
             if known.is_open() || executed > 0 || is_idle {
                 events.push(TestEvent::Summary { executed, skipped: count(totals, &["skipped"]) });
+                let failed = count(totals, &["failed", "error", "errors"]);
+                events.push(TestEvent::CountedFailures(failed));
                 self.is_listing = false;
             }
         }
         let (word, rest) = line.split_once(' ').filter(|_| self.is_listing)?;
+        // `SUBFAILED[name] (i=1) t.py::a - message`. The summary counts it besides its test.
+        if word.starts_with("SUBFAILED") {
+            let start = rest[..rest.find(".py::")?].rfind(' ').map_or(0, |space| space + 1);
+            let (name, message) = rest[start..].split_once(" - ").unwrap_or((&rest[start..], ""));
+            events.extend([TestEvent::failed(name), TestEvent::message(name, message)]);
+            return Some(());
+        }
         let word = if word == "ERROR" { "FAILED" } else { word };
         let outcome = outcome(word, ["PASSED", "FAILED", "SKIPPED"])?;
         let (name, message) = match outcome {

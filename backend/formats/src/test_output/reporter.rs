@@ -2,6 +2,7 @@
 
 use super::Runner;
 use super::events::{Evidence, TestEvent};
+use super::javascript::located;
 use super::scope::Scope;
 use super::words::seconds;
 use chaos_plan::crash_reports::without_colours;
@@ -13,9 +14,14 @@ use serde::Deserialize;
 struct Line {
     runner: Runner,
     name: Option<String>,
+    /// Instead of a name, `TEST/NAME`.
+    subtest: Option<String>,
     outcome: Option<TestOutcome>,
     seconds: Option<f64>,
     message: Option<String>,
+    /// The calls in the stack of a JavaScript error, innermost first.
+    #[serde(default)]
+    stack: Vec<String>,
     /// The file of a test whose name lacks it.
     file: Option<String>,
     /// At the end of the runner, whether it has left out tests.
@@ -27,6 +33,9 @@ pub(super) fn read(line: &str) -> Option<(Runner, Vec<TestEvent>)> {
     // A file of `node --test` has exited. That says nothing about whether tests ran.
     if line.runner == Runner::Script && line.stopped_early == Some(true) {
         return Some((line.runner, vec![TestEvent::Identified, TestEvent::StoppedEarly]));
+    }
+    if let (Some(name), Some(outcome)) = (line.subtest, line.outcome) {
+        return Some((line.runner, vec![TestEvent::Subtest(name, outcome)]));
     }
     // A reporter names every test, so none has run unless it says so.
     let mut events = vec![TestEvent::END];
@@ -49,10 +58,8 @@ pub(super) fn read(line: &str) -> Option<(Runner, Vec<TestEvent>)> {
         (Some(name), Some(outcome)) => {
             events.push(TestEvent::Entered(Scope::of(line.file.as_deref())));
             events.push(TestEvent::finished(&name, outcome, line.seconds.map(seconds)));
-            events.push(TestEvent::message(
-                &name,
-                &without_colours(&line.message.unwrap_or_default()),
-            ));
+            let message = without_colours(line.message.as_deref().unwrap_or_default());
+            events.push(TestEvent::message(&name, &located(&message, &line.stack)));
         }
     }
     Some((line.runner, events))

@@ -60,7 +60,7 @@ enum Stage {
 
 #[derive(Default)]
 pub(super) struct Results {
-    pub(super) subtests: BTreeMap<String, TestOutcome>,
+    subtests: BTreeMap<Scope, BTreeMap<String, TestOutcome>>,
     stage: Stage,
     evidence: Evidence,
     /// The evidence at the last summary.
@@ -94,6 +94,10 @@ pub(super) struct Results {
     /// According to summaries.
     skipped: usize,
     named_skips: usize,
+    /// According to summaries.
+    pub(super) counted_failures: usize,
+    /// Each failure that had a name, even if an earlier one had the same.
+    pub(super) named_failures: usize,
 }
 
 impl Results {
@@ -151,6 +155,9 @@ impl Results {
             TestEvent::Implied(evidence) => self.evidence = self.evidence.max(evidence),
             TestEvent::Retracted => self.evidence = self.confirmed,
             TestEvent::Summary { executed, skipped } => self.close(executed, skipped),
+            TestEvent::CountedFailures(count) => {
+                self.counted_failures = self.counted_failures.saturating_add(count);
+            }
             TestEvent::FoundNothing => {
                 self.close(0, 0);
                 self.has_found_nothing = true;
@@ -227,6 +234,7 @@ impl Results {
             self.evidence = Evidence::SomeRan;
         }
         self.named_skips += usize::from(outcome == Skipped);
+        self.named_failures += usize::from(outcome == Failed);
         let has_room = self.cases.len() < if outcome == Failed { 2 * MOST } else { MOST };
         if !has_room {
             return;
@@ -280,10 +288,14 @@ impl Results {
                     scopes.retain(|_, indexes| !indexes.is_empty());
                 }
             }
+            let subtests = self.subtests.remove(&Scope::default()).unwrap_or_default();
             for unknown in self.packages.values_mut().filter(|package| package.is_none()) {
                 *unknown = Some(package.clone());
             }
             (self.scope, self.is_in_package) = (package, true);
+            for (name, outcome) in subtests {
+                self.end_subtest(&name, outcome);
+            }
             for Case { result, message, plain_name, .. } in cases {
                 self.add(TestResult { name: plain_name.clone(), ..result }, message);
                 // The package may have run before, so that the name is unambiguous after all.
@@ -297,10 +309,27 @@ impl Results {
     }
 
     fn end_subtest(&mut self, name: &str, outcome: TestOutcome) {
-        if self.subtests.len() < if outcome == Failed { 2 * MAX_SUBTESTS } else { MAX_SUBTESTS } {
-            let worst = self.subtests.entry(key(name).into_owned()).or_insert(outcome);
+        let count: usize = self.subtests.values().map(BTreeMap::len).sum();
+        if count < if outcome == Failed { 2 * MAX_SUBTESTS } else { MAX_SUBTESTS } {
+            let of_scope = self.subtests.entry(self.scope.clone()).or_default();
+            let worst = of_scope.entry(key(name).into_owned()).or_insert(outcome);
             *worst = outcome.max(*worst);
         }
+    }
+
+    /// A subtest's name has a scope if that of its parent has, so that it begins with the parent's.
+    pub(super) fn subtests(&self) -> BTreeMap<String, TestOutcome> {
+        let mut all = BTreeMap::new();
+        for (scope, subtests) in &self.subtests {
+            for (name, outcome) in subtests {
+                let parent = name.split('/').next().and_then(|parent| self.by_name.get(parent));
+                let is_ambiguous = parent.is_some_and(|scopes| scopes.len() > 1);
+                let name = if is_ambiguous { scope.qualify(name) } else { name.clone() };
+                let worst = all.entry(name).or_insert(*outcome);
+                *worst = (*outcome).max(*worst);
+            }
+        }
+        all
     }
 
     /// Gives a case its scope if other scopes have a test of its name.

@@ -2,18 +2,26 @@
 
 use super::Reader;
 use super::events::{Evidence, TestEvent};
+use super::javascript::Thrown;
 use super::node::is_file;
 use super::results::Results;
 use super::scope::{Namesakes, Outline};
 use super::words::number;
 use chaos_plan::facts::notes::TestOutcome::{Failed, Passed, Skipped};
 
+/// The fields of YAML diagnostics that explain a failure.
+#[derive(Clone, Copy)]
+enum Field {
+    Message,
+    Stack,
+}
+
 #[derive(Default)]
 pub(super) struct Tap {
     /// The test whose diagnostics follow.
-    failed: Option<String>,
-    /// Whether its message is on the next line.
-    is_block: bool,
+    failed: Option<Thrown>,
+    /// The field of those diagnostics whose value is on the following lines, with the indentation of its key.
+    block: Option<(Field, usize)>,
     /// The indentation of the last test point. One with less sums up subtests.
     depth: usize,
     /// The test points that the plan has announced and that have not come yet. None before a plan.
@@ -81,27 +89,49 @@ impl Reader for Tap {
                 events.push(TestEvent::finished(name, outcome, None));
             }
             self.account(events);
-            (self.failed, self.is_block) = ((outcome == Failed).then(|| name.to_owned()), false);
+            (self.failed, self.block) = ((outcome == Failed).then(|| Thrown::by(name)), None);
         } else if line == "Result: NOTESTS" {
             events.push(TestEvent::END);
         } else if let Some(passed) = line.strip_prefix("# pass ") {
             if number(passed.trim())? > std::mem::take(&mut self.empty_files) {
                 events.push(TestEvent::Implied(Evidence::SomeRan));
             }
-        } else if self.is_block {
-            events.push(TestEvent::message(self.failed.as_ref()?, text));
-        } else if let ("error" | "message", message) = text.split_once(": ")? {
-            self.is_block = message.starts_with(['|', '>']);
-            events.push(TestEvent::message(
-                self.failed.as_ref().filter(|_| !self.is_block)?,
-                message.trim_matches(['\'', '"']),
-            ));
+        } else if let Some(failed) = line.strip_prefix("# fail ") {
+            events.push(TestEvent::CountedFailures(number(failed.trim())?));
+        } else {
+            events.push(self.diagnostic(line)?);
         }
         Some(())
     }
 }
 
 impl Tap {
+    fn diagnostic(&mut self, line: &str) -> Option<TestEvent> {
+        let (thrown, text) = (self.failed.as_mut()?, line.trim_start());
+        let indent = line.len() - text.len();
+        let (field, value) = match self.block {
+            Some((field, outer)) if indent > outer || text.is_empty() => (field, text),
+            _ => {
+                self.block = None;
+                let (field, value) = match text.split_once(": ")? {
+                    ("error" | "message", value) => (Field::Message, value),
+                    ("stack" | "at", value) => (Field::Stack, value),
+                    _ => return None,
+                };
+                if value.starts_with(['|', '>']) {
+                    self.block = Some((field, indent));
+                    return None;
+                }
+                (field, value.trim_matches(['\'', '"']))
+            }
+        };
+        match field {
+            Field::Message => thrown.line(&format!(" {value}")),
+            // Some stacks repeat the message, and some lack the word `at`.
+            Field::Stack => thrown.call(value.trim_start_matches("at ")),
+        }
+    }
+
     /// Test points without a heading are often assertions, which share names and vary in number.
     fn enter(&mut self, name: &str, events: &mut Vec<TestEvent>) {
         let is_subtest = self.outline.has_heading(self.depth);

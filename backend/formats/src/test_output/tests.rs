@@ -1,4 +1,4 @@
-use super::{Diagnosis, TestScanner, without_framing};
+use super::{Diagnosis, GO_LOGS, TestScanner, without_framing};
 use chaos_plan::facts::notes::TestOutcome;
 use chaos_plan::plan::LoggedCrashes;
 use proptest::prelude::*;
@@ -119,6 +119,87 @@ fn a_message_names_the_line_that_failed() {
     ] {
         assert_eq!(scan(&output).1.diagnosis().message.as_deref(), Some(expected), "{output}");
     }
+}
+
+#[test]
+fn a_message_of_javascript_names_the_innermost_line_outside_of_libraries() {
+    let stack = "at eq (/p/node_modules/chai/a.js:9:1)\n      at new Promise (<anonymous>)\n      \
+                 at f (/p/t.js:7:3)\n      at /p/t.js:2:1";
+    let node = "ℹ fail 1\n✖ failing tests:\n\ntest at t.js:2:1\n✖ b (3ms)\n  Error:\n  \n  got 3";
+    let jest = "FAIL t.js\n  ● b\n\n    Error:\n    got 3\n\n    > 7 | f()\n        | ^\n";
+    let vitest = " RUN  v5.1.2 /p\n⎯⎯ Failed Tests 1 ⎯⎯\n FAIL  t.js > b\nError: got 3\n- Expected";
+    for (output, place) in [
+        (format!("{node}\n      {stack} {{\n    code: 1\n  }}"), "t.js:7"),
+        (format!("{node}\n\ntest at t.js:4:1\n⚠ c (1ms) # TODO\n  Error\n      {stack}"), "t.js:2"),
+        (format!("{jest}\n      {stack}\nTests:       1 failed, 1 total"), "t.js:7"),
+        (format!("  0 passing (2ms)\n  1 failing\n  1) b:\n     Error: got 3\n      {stack}"), "t.js:7"),
+        (format!("{vitest}\n ❯ f t.js:7:3\n      7| f()\n      Tests  1 failed (1)"), "t.js:7"),
+        (
+            "not ok 1 - b\n  error: 'Error: got 3'\n  code: 1\n  stack: |-\n    f (/p/t.js:7:3)\n1..1".to_owned(),
+            "t.js:7",
+        ),
+    ] {
+        let message = scan(&output).1.diagnosis().message;
+        assert_eq!(message, Some(format!("{place}: Error: got 3")), "{output}");
+    }
+}
+
+#[test]
+fn a_log_line_of_go_does_not_replace_an_error() {
+    let output = "=== RUN   TestA\n    a_test.go:6: bad\n    a_test.go:8: done\n        more\n--- FAIL: TestA (0.00s)";
+    let mut scanner = TestScanner::default().for_script(&format!("./a.test{GO_LOGS}a_test.go:8"));
+    output.lines().for_each(|line| scanner.line(line));
+    assert_eq!(scanner.diagnosis().message.as_deref(), Some("a_test.go:6: bad"));
+}
+
+#[test]
+fn a_failure_that_is_only_counted_is_unnamed() {
+    let counts = [
+        ("1 failed", "3 failed"),
+        ("failures=1", "failures=2, errors=1, expected failures=5"),
+        ("1 failing", "3 failing"),
+        ("fail 1", "fail 2\nℹ cancelled 1"),
+        ("Failures: 1", "Failures: 3"),
+        ("1 tests failed", "3 tests failed"),
+        ("│ 3 │ 0 │", "│ 3 │ 0 │\n│ assertions │ 4 │ 4 │"),
+        ("1..3", "1..3\n# fail 3"),
+    ];
+    let mut compared = 0;
+    for (output, _) in RUNS {
+        assert_eq!(scan(output).1.unnamed_failures(), 0, "{output}");
+        // The failed attempt of nextest's sample has a name too.
+        let output = output.replace("TRY 1 FAIL", "TRY 1 PASS");
+        if let Some((old, new)) = counts.iter().find(|(old, _)| output.contains(old)) {
+            assert_eq!(
+                scan(&output.replace(old, new)).1.diagnosis().unnamed_failures,
+                2,
+                "{output}"
+            );
+            compared += 1;
+        }
+    }
+    assert_eq!(compared, 12);
+    let subtests = "== short test summary info ==\nSUBFAILED[a b] (i=1) t.py::b - got 3\n\
+                    FAILED t.py::b - contains 1 failed subtest\n== 2 failed in 0.1s ==";
+    let (results, scanner) = scan(subtests);
+    assert_eq!((&*results, scanner.unnamed_failures()), ("t.py::b=Failed", 0));
+
+    let (_, mut scanner) = scan(" RUN  v5.1.2 /p\n      Tests  1 failed (1)\n     Errors  1 error");
+    scanner.event(r#"{"runner":"vitest","name":"b","outcome":"failed"}"#);
+    assert_eq!(scanner.unnamed_failures(), 1);
+    let many = Vec::from_iter((1..=53).map(|number| format!("not ok {number} - t{number}")));
+    assert_eq!(scan(&format!("1..53\n{}", many.join("\n"))).1.unnamed_failures(), 2);
+}
+
+#[test]
+fn node_names_each_failure_that_it_counts() {
+    let tree = "✖ a (1ms) # EXPECTED FAILURE\n✔ b (1ms) # EXPECTED FAILURE\n▶ p\n  ✖ c\n✖ p (1ms)\n\
+                ℹ fail 2\nℹ cancelled 1\n✖ failing tests:\n";
+    let list = "test at t.js:1:1\n✖ a (1ms) # EXPECTED FAILURE\ntest at t.js:2:1\n✖ c\n\
+                test at t.js:3:1\n✖ d (1ms) # later";
+    let (results, scanner) = scan(&format!("{tree}{list}"));
+    assert_eq!((&*results, scanner.unnamed_failures()), ("b=Passed a=Failed c=Failed", 0));
+    assert_eq!(scan(tree).1.unnamed_failures(), 2);
 }
 
 #[test]
@@ -497,6 +578,22 @@ fn a_test_is_identified_by_its_package_and_its_name() {
     }
     let crash = summed("PASS", "a") + "=== RUN   TestA\npanic: no\nFAIL\tb\t0.1s";
     assert_eq!(scan(&crash).1.diagnosis().test.as_deref(), Some("b > TestA"));
+}
+
+#[test]
+fn a_subtest_has_the_package_of_its_parent() {
+    let go = |result: &str| {
+        format!(
+            "=== RUN   TestA\n--- {result}: TestA (0.00s)\n    --- {result}: TestA/x (0.00s)\n{result}\n"
+        )
+    };
+    for output in [
+        format!("chaos: testing a\n{}chaos: testing b\n{}", go("FAIL"), go("PASS")),
+        format!("{}FAIL\ta\t0.1s\n{}ok  \tb\t0.1s", go("FAIL"), go("PASS")),
+    ] {
+        let subtests = format!("{:?}", scan(&output).1.subtests());
+        assert_eq!(subtests, r#"{"a > TestA/x": Failed, "b > TestA/x": Passed}"#, "{output}");
+    }
 }
 
 #[test]

@@ -35,6 +35,14 @@ fn named(line: &str) -> Option<(&str, &str)> {
     (is_path(method) && is_path(class)).then(|| line.split_at(method.len() + class.len() + 3))
 }
 
+/// The failures in `FAILED (failures=1, errors=2, expected failures=3)`.
+fn failures(summary: &str) -> usize {
+    let counts = summary.split(['(', ',']).filter_map(|part| part.trim().split_once('='));
+    let failed =
+        counts.filter(|(label, _)| ["failures", "errors", "unexpected successes"].contains(label));
+    failed.filter_map(|(_, count)| number(count)).fold(0, usize::saturating_add)
+}
+
 impl Reader for Unittest {
     fn line(&mut self, line: &str, _: &Results, events: &mut Vec<TestEvent>) -> Option<()> {
         let is_rule = line.len() == 70 && line.bytes().all(|it| it == b'=');
@@ -62,7 +70,7 @@ impl Reader for Unittest {
                 executed: if self.has_dots { ran } else { ran.saturating_sub(skipped) },
                 skipped,
             });
-            events.push(TestEvent::Idle);
+            events.extend([TestEvent::CountedFailures(failures(line)), TestEvent::Idle]);
             *self = Unittest::default();
         } else if let Some(test) = &self.failed {
             // A group of exceptions has a margin.

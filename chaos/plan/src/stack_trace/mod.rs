@@ -13,7 +13,7 @@ mod site;
 mod tests;
 
 pub use message::source_lines;
-pub use parse::python_frame;
+pub use parse::{call as javascript_frame, python_frame};
 
 use crate::crash_reports::{OOM_KILLED, Report, STILL_RUNNING, without_colours};
 use crate::facts::Recorded;

@@ -208,7 +208,8 @@ fn node_or_java(first: &str, rest: &[&str]) -> Option<Trace> {
     Some(trace)
 }
 
-fn call(text: &str) -> Option<Frame> {
+/// The frame that follows `at` in a stack of JavaScript or Java.
+pub fn call(text: &str) -> Option<Frame> {
     let (function, place) = match text.split_once('(') {
         Some((function, rest)) => (function.trim(), rest.rsplit_once(')')?.0),
         None => ("anonymous", text.trim_end_matches(" {")),

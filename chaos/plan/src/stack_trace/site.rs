@@ -47,7 +47,7 @@ const PACKAGES: [&str; 22] = [
 ];
 
 impl Frame {
-    fn is_in_library(&self) -> bool {
+    pub fn is_in_library(&self) -> bool {
         let is_compiled = self.path.ends_with(".go") || self.path.ends_with(".rs");
         // With Go's `-trimpath`, only the version marks a dependency.
         let is_dependency =

@@ -5,7 +5,7 @@
 //! flags and configuration.
 
 use super::build::{Build, read_by_cargo};
-use super::cache;
+use super::{cache, go_logs};
 use crate::campaign::{Blame, Failure, quoted};
 use crate::cli::ExitCode;
 use crate::cli::args::CaptureArgs;
@@ -40,7 +40,7 @@ const TARGETS: [&str; 7] =
     ["--lib", "--bin", "--test", "--example", "--bench", "--all-targets", "--doc"];
 
 /// A test program as its tool would start it.
-#[derive(PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Serialize, Deserialize)]
 struct Captured {
     directory: String,
     command: Vec<String>,
@@ -67,7 +67,9 @@ pub(in crate::cli) fn capture(
     let variables = crate::environment::variables().collect();
     let directory = env::current_dir().unavailable()?.display().to_string();
     let record = serde_json::to_vec(&Captured { directory, command, variables }).unavailable()?;
-    fs::write(records.join(process::id().to_string()), record).unavailable()?;
+    // The names sort in the order of the calls. Go makes several at once.
+    let earlier = fs::read_dir(&records).unavailable()?.count();
+    fs::write(records.join(format!("{earlier:08}-{}", process::id())), record).unavailable()?;
     Ok(ExitCode::Valid)
 }
 
@@ -141,7 +143,10 @@ pub(super) fn command(
             vec![Captured { directory: ".".to_owned(), command, variables: BTreeMap::new() }]
         }
     };
-    let line = script(&programs, harness).context("cannot write to the cache").unavailable()?;
+    let mut line = script(&programs, harness).context("cannot write to the cache").unavailable()?;
+    if matches!(harness, Some(Harness::Go)) {
+        line += &go_logs::comment(programs.iter().map(|own| &*own.directory));
+    }
     let timeouts = programs
         .iter()
         .flat_map(|it| &it.command)
@@ -169,7 +174,7 @@ fn script(programs: &[Captured], harness: Option<Harness>) -> io::Result<String>
     let (mut script, mut counts) = (String::new(), BTreeMap::<String, usize>::new());
     for program in programs {
         let package = program.package(harness)?;
-        // A library and a binary of Cargo can have the same name.
+        // A library and a binary of Cargo can have the same name. The library comes first.
         let heading = match *counts.entry(package.clone()).and_modify(|n| *n += 1).or_insert(1) {
             1 => format!("{PACKAGE_HEADING}{package}"),
             number => format!("{PACKAGE_HEADING}{package} #{number}"),
@@ -317,10 +322,13 @@ fn compiled(
         ))
         .usage();
     }
-    let read = |entry: fs::DirEntry| serde_json::from_slice(&fs::read(entry.path()).ok()?).ok();
+    let files = fs::read_dir(records.path()).unavailable()?.flatten().map(|entry| entry.path());
+    let read = |file| serde_json::from_slice(&fs::read(file).ok()?).ok();
     let mut programs: Vec<Captured> =
-        fs::read_dir(records.path()).unavailable()?.flatten().filter_map(read).collect();
-    programs.sort();
+        BTreeSet::from_iter(files).into_iter().filter_map(read).collect();
+    // Within a package Cargo's order stays: by the kind of target, and then by its name. The paths of its programs would
+    // not do, because they have a hash of the version and the compiler.
+    programs.sort_by(|one, other| one.directory.cmp(&other.directory));
     for program in &mut programs {
         program
             .variables
@@ -367,6 +375,7 @@ impl Captured {
     }
 
     /// Each run saves this line. A tool's configuration may hold secrets, so a script in the cache sets its variables.
+    /// A run finds the secrets to hide in that script, as in any other that its command names.
     fn line(&self, harness: Option<Harness>) -> io::Result<String> {
         let (mut public, mut private) = (Vec::new(), Vec::new());
         for (name, value) in &self.variables {

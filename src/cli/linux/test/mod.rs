@@ -3,6 +3,7 @@
 mod build;
 mod cache;
 mod compile;
+mod go_logs;
 mod variables;
 
 pub(super) use compile::capture;

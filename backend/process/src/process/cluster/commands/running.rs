@@ -12,6 +12,7 @@ use chaos_plan::facts::notes::{
 };
 use chaos_plan::plan::LoggedCrashes;
 use chaos_plan::plan::template::{CommandKind, TestCommand};
+use chaos_plan::quantities::count;
 use chaos_text::text::shortened;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, VecDeque};
@@ -79,6 +80,8 @@ impl Running {
         is_test: bool,
     ) -> Running {
         let names_tests = is_test || command.kind == CommandKind::Suite;
+        let scanner =
+            names_tests.then(|| TestScanner::default().for_script(&command.argv.join(" ")));
         Running {
             command,
             client: None,
@@ -92,13 +95,14 @@ impl Running {
             exited: None,
             stop: None,
             tail: VecDeque::new(),
-            scanner: names_tests.then(TestScanner::default),
+            scanner,
         }
     }
 
     /// Takes its results from these reports, which the user has named by `pattern`.
     pub(super) fn expect_reports(&mut self, pattern: &str, reports: NamedReports) {
-        (self.scanner, self.reports) = (Some(TestScanner::with_reports(pattern)), Some(reports));
+        let scanner = TestScanner::with_reports(pattern).for_script(&self.command.argv.join(" "));
+        (self.scanner, self.reports) = (Some(scanner), Some(reports));
     }
 
     /// What its lines begin with in the log of its node.
@@ -237,6 +241,9 @@ impl Running {
         };
         match (status.code(), scanner.failed()) {
             (Some(0), Some(test)) => Some(format!("{test} failed, but the command exited with 0")),
+            (Some(0), None) if scanner.counts_failure() => {
+                Some("its runner counted a failed test, but the command exited with 0".to_owned())
+            }
             (Some(0), None) if let Some(why) = scanner.omission() => Some(why.to_owned()),
             (Some(code), _) if scanner.has_found_nothing()
                 || (code == 0 && self.is_verbose && !scanner.has_begun())
@@ -317,7 +324,7 @@ fn is_signal(status: ExitStatus) -> bool {
     status.code().is_none_or(|code| (129..160).contains(&code))
 }
 
-/// The summaries of the hangs and exits after the first failure. Each has the kind that it would have alone.
+/// The summaries of the hangs, exits and unnamed failures after the first failure. Each has the kind that it would have alone.
 fn further_failures(
     diagnosis: &Diagnosis,
     status: ExitStatus,
@@ -331,6 +338,13 @@ fn further_failures(
             name.clone()
         };
         all.insert(kind, format!("{name} {}", ending(test, timeout)));
+    }
+    // The number is part of the kind, so that an acceptance of these failures covers no further one.
+    if diagnosis.unnamed_failures > 0 {
+        let failures = count(diagnosis.unnamed_failures as u64, "unnamed failure");
+        let summary =
+            format!("the runner counts {failures} besides the named ones: see its output");
+        all.insert(failures, summary);
     }
     if let Some(limit) = timeout {
         let has_result = diagnosis.test.is_some() && !diagnosis.is_unfinished;

@@ -23,6 +23,8 @@ class Reporter:
     def __init__(self, file: BinaryIO) -> None:
         self.file = file
         self.started: "set[str]" = set()
+        self.subtests: "dict[str, int]" = {}
+        self.with_failed_subtests: "set[str]" = set()
 
     def emit(self, **event: object) -> None:
         self.file.write(dumps(dict(event, runner="pytest")).encode() + b"\n")
@@ -45,7 +47,24 @@ class Reporter:
         # An expected failure was executed.
         is_expected = report.skipped and report.when == "call" and hasattr(report, "wasxfail")
         outcome = "passed" if is_expected else report.outcome
+        if hasattr(getattr(report, "context", None), "kwargs"):
+            self.emit(subtest=self.subtest_name(report), outcome=outcome)
+            if not report.failed:
+                return
+            self.with_failed_subtests.add(report.nodeid)
+        elif report.nodeid in self.with_failed_subtests:
+            # pytest counts the test as a further failure, but may mark it only after this hook.
+            self.with_failed_subtests.remove(report.nodeid)
+            outcome = "failed"
         self.emit(name=report.nodeid, outcome=outcome, message=message, seconds=getattr(report, "duration", None))
+
+    def subtest_name(self, report: Any) -> str:
+        parts = [] if report.context.msg is None else [str(report.context.msg)]
+        # An address differs from run to run.
+        parts += [f"{key}={value}" for key, value in report.context.kwargs.items() if " at 0x" not in str(value)]
+        name = f"{report.nodeid}/{','.join(parts) or 'subtest'}"[:1000].encode(errors="replace").decode()
+        number = self.subtests[name] = self.subtests.get(name, 0) + 1
+        return name if number == 1 else f"{name} #{number}"
 
     def pytest_sessionstart(self) -> None:
         self.emit()

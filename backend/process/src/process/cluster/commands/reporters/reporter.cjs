@@ -39,10 +39,22 @@ function start(name) {
   emit({});
 }
 
+// Vitest has mapped its `stacks` to the sources. An error of Jest is the text of its stack.
+/** @param {Foreign} error @returns {string[]} */
+function calls(error) {
+  /** @param {Foreign} frame */
+  const place = (frame) => `${frame.file}:${frame.line}`;
+  const lines = () => String(error.stack || error).split(/\n\s+at /).slice(1);
+  /** @type {string[]} */
+  const all = error.stacks?.map(place) ?? lines().map((line) => line.split('\n')[0]);
+  return all.filter((call) => !call.includes(__filename)).slice(0, 50).map((call) => Buffer.from(call).toString());
+}
+
 /** @param {string} name @param {string} outcome @param {Foreign} [error] @param {string} [file] */
 function result(name, outcome, milliseconds = NaN, error = undefined, file = undefined) {
   const text = error ? String(error.message || error).split(/\n\s+at /)[0].slice(0, 1000) : '';
-  emit({ name, file, outcome, seconds: milliseconds / 1000, message: Buffer.from(text).toString() });
+  const stack = attempt(() => calls(error));
+  emit({ name, file, outcome, stack, seconds: milliseconds / 1000, message: Buffer.from(text).toString() });
 }
 
 /** @param {Foreign} object @param {string} method @param {Method} listener */
@@ -155,7 +167,9 @@ module.exports = class VitestReporter {
   failures = 0;
   bail = Infinity;
   /** @param {Foreign} vitest */
-  onInit({ config }) {
+  onInit({ config, version }) {
+    // The filter applies to the names of a test and its suites, joined by this.
+    this.separator = parseInt(version, 10) >= 5 ? ' > ' : ' ';
     this.filter = config.testNamePattern || /^/;
     this.bail = config.bail || Infinity;
     start('vitest');
@@ -165,7 +179,7 @@ module.exports = class VitestReporter {
   }
   /** @param {Foreign} test */
   isSelected(test) {
-    return test.fullName.split(' > ').join(' ').match(this.filter);
+    return test.fullName.split(' > ').join(this.separator).match(this.filter);
   }
   /** @param {Foreign} test */
   onTestCaseReady(test) {
