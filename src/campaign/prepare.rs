@@ -8,7 +8,7 @@ use super::config::seed::{eventful_seed, random_seed};
 use super::config::source::Source;
 use super::config::spec::Spec;
 use super::config::verifying::Surroundings;
-use super::config::{origin, regressions, workloads};
+use super::config::{origin, regressions, test_mode, workloads};
 use super::failure::{Blame, Failure};
 use super::remote::Inputs;
 use super::remote::expiry::LEASE;
@@ -46,7 +46,9 @@ impl Campaign {
         };
         let mut loaded = saved.load(targets)?;
         saved.origin = origin::here(&loaded);
+        test_mode::choose(&mut saved.options, &loaded);
         platform::suit(&mut saved.options.world, &loaded, targets)?;
+        test_mode::diagnose(&saved.options, &mut loaded)?;
         for workload in &loaded {
             workload
                 .check_mode(saved.options.world.kind())

@@ -280,7 +280,7 @@ fn an_accepted_subtest_of_go_hides_no_other() {
     for (word, new) in [("PASS", None), ("FAIL", Some("tests/TestA/new"))] {
         let known = "=== RUN   TestA\n--- FAIL: TestA (0.00s)\n    --- FAIL: TestA/known (0.00s)";
         home.write("out", &format!("{known}\n    --- {word}: TestA/new (0.00s)\nFAIL\n"));
-        let ended = run(&home, "-n 1").code(new.is_some().into());
+        let ended = run(&home, "-n 1 --real-time").code(new.is_some().into());
         assert_eq!(ids(&ended, "new"), Vec::from_iter(new));
     }
 }
@@ -293,7 +293,7 @@ fn an_accepted_test_that_stops_its_runner_leaves_the_campaign_unknown() {
             "t.sh",
             &format!("echo 'TAP version 13\n1..2\nnot ok 1 - known\n{rest}'; exit 1"),
         );
-        let ended = run(&home, "-n 1").code(code);
+        let ended = run(&home, "-n 1 --real-time").code(code);
         assert_eq!(ended.out.contains("tests-masked"), code == 2, "{ended}");
     }
 }

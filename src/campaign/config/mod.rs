@@ -14,5 +14,6 @@ pub mod shipped;
 pub mod source;
 pub mod sources;
 pub mod spec;
+pub mod test_mode;
 pub mod verifying;
 pub mod workloads;

@@ -13,7 +13,7 @@ use std::path::PathBuf;
 use std::str::FromStr;
 
 /// The options that cannot be given with `--resume`: the campaign's folder has them.
-const FIXED: [&str; 28] = [
+const FIXED: [&str; 29] = [
     "without",
     "tests",
     "tests_in",
@@ -38,6 +38,7 @@ const FIXED: [&str; 28] = [
     "mutant",
     "sim",
     "exact",
+    "real_time",
     "isolation",
     "data_dir",
     "images",
@@ -116,6 +117,10 @@ pub struct CampaignOptions {
     /// Folder for results; each campaign creates a new folder in it
     #[arg(long, default_value = "reports", value_name = "DIR")]
     pub out: PathBuf,
+    /// Run a target with `test` in real time, as other targets run by default
+    #[arg(long, conflicts_with_all = ["sim", "exact"])]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub real_time: bool,
     /// Enable a known bug of the target, see `chaos list`
     #[arg(long)]
     pub mutant: Option<String>,

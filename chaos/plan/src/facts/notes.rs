@@ -247,7 +247,7 @@ pub struct CommandEnd {
     /// Whether it only prepares the run.
     pub is_setup: bool,
     pub result: CommandResult,
-    /// The subtests of Go, which reports count as their parent.
+    /// The subtests of Go and pytest, which reports count as their parent.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub subtests: BTreeMap<String, TestOutcome>,
 }

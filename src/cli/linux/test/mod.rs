@@ -14,7 +14,6 @@ use crate::campaign::options::WorldOptions;
 use crate::campaign::{Campaign, CampaignOptions};
 use crate::cli::args::TestArgs;
 use crate::cli::exit::{Blame, ExitCode, Failure};
-use crate::platform::exact::kernel;
 use anyhow::{Context, anyhow};
 use build::Build;
 use chaos::diagnostic::Diagnostic;
@@ -37,12 +36,6 @@ pub(super) fn test(args: TestArgs, targets: &Targets) -> Result<ExitCode, Failur
     let workload = workload(&args, &mut untested)?;
     let file = cache::add("test.yaml", format!("{workload:#}\n").as_bytes());
     let file = file.context("cannot write to the cache").unavailable()?;
-    let exact = !args.real_time && kernel::find(None).is_ok();
-    match (exact, args.real_time) {
-        (true, _) => {}
-        (false, true) => untested.push(Diagnostic::NothingVaried),
-        (false, false) => untested.push(Diagnostic::NoKernel),
-    }
     // A test may list its directory, so a file that appeared after the runs could change their replays.
     if let Some(junit) = args.report.junit.as_ref().filter(|path| !path.exists()) {
         let _ = junit.parent().map(fs::create_dir_all).map(|_| fs::write(junit, ""));
@@ -59,11 +52,11 @@ pub(super) fn test(args: TestArgs, targets: &Targets) -> Result<ExitCode, Failur
         fail_fast: args.fail_fast,
         keep: args.keep,
         no_regressions: true,
-        no_shrink: args.no_shrink || !exact,
+        no_shrink: args.no_shrink,
+        real_time: args.real_time,
         out: args.out,
         report: args.report,
         world: WorldOptions {
-            exact,
             write_through: args.write_through,
             machine: args.machine,
             ..WorldOptions::default()

@@ -1,0 +1,47 @@
+//! Chooses the mode of test commands, so that it is the same under `chaos test` and in a workload with `test`.
+//!
+//! In real time nothing is varied, so a pass says little. Tests therefore get exact runs if the machine has the kernel.
+
+use super::options::{CampaignOptions, IsolationOption};
+use crate::campaign::{Blame, Failure};
+use crate::platform;
+use anyhow::anyhow;
+use chaos::diagnostic::Diagnostic;
+use chaos::workload::Workload;
+use chaos::world::WorldKind;
+
+/// A campaign has one mode, so other targets keep the tests beside them in real time. Only exact runs of a test can be shrunk.
+pub fn choose(options: &mut CampaignOptions, workloads: &[Workload]) {
+    if options.world.kind() == WorldKind::Processes
+        && workloads.iter().all(|workload| workload.target.is_test())
+    {
+        options.world.exact = !asks_for_real_time(options) && platform::kernel_file().is_some();
+        // A regression needs the measurement that follows shrinking.
+        options.no_shrink |= !options.world.exact && !options.keep_regressions;
+    }
+}
+
+/// Gives each test that runs in real time the diagnostic that says so.
+pub fn diagnose(options: &CampaignOptions, workloads: &mut [Workload]) -> Result<(), Failure> {
+    match options.world.kind() {
+        WorldKind::Processes => {}
+        _ if options.real_time => {
+            return Err(anyhow!("this campaign needs exact runs: leave out --real-time")).usage();
+        }
+        _ => return Ok(()),
+    }
+    for test in workloads.iter_mut().filter(|workload| workload.target.is_test()) {
+        test.diagnostics.insert(match asks_for_real_time(options) {
+            true => Diagnostic::NothingVaried,
+            false => Diagnostic::NoKernel,
+        });
+    }
+    Ok(())
+}
+
+fn asks_for_real_time(CampaignOptions { real_time, world, .. }: &CampaignOptions) -> bool {
+    *real_time
+        || world.write_through
+        || world.isolation != IsolationOption::Auto
+        || world.data_dir.is_some()
+}
