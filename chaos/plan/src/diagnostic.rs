@@ -473,7 +473,7 @@ diagnostics! {
     => ("{detail}"),
     fix: "Check whether the difference matters (`chaos help compose`)";
 
-    /// `chaos test` found no kernel for exact runs, so it ran in real time.
+    /// A test command ran in real time, because there is no kernel for exact runs or its campaign has other targets.
     Warning "no-kernel" NoKernel
     => ("the tests ran in real time, so no schedule, clock or other dimension was varied, and failures will not reproduce"),
     fix: "Build the kernel with `chaos kernel`, or pass `--real-time`";
@@ -613,7 +613,7 @@ diagnostics! {
     => ("{detail}"),
     fix: "Run a new campaign to test the whole present workload";
 
-    /// `chaos test --real-time` only repeats the command.
+    /// With `--real-time`, chaos only repeats a test command.
     Note "nothing-varied" NothingVaried
     => ("the tests ran in real time, so no schedule, clock or other dimension was varied, and failures will not reproduce"),
     fix: "Leave out `--real-time` to vary schedules and clocks";
