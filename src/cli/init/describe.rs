@@ -9,9 +9,9 @@ use chaos_node::Nanos;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::collections::BTreeMap;
-use std::fs;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
-use std::path::{Path, PathBuf};
+use std::path::Path;
+use std::{fs, io};
 
 #[derive(Serialize, Deserialize)]
 pub(super) struct Question {
@@ -67,11 +67,7 @@ fn host_ports(compose: &ComposePlan, port: u16) -> Vec<u16> {
     ports
 }
 
-pub(super) fn answer_file(question: &Path) -> PathBuf {
-    question.with_extension("answer")
-}
-
-/// Answers the question in a file. Exits with 2 in any case, so that the run ends.
+/// Prints the answer to the question in a file. Exits with 2 in any case, so that the run ends.
 pub(in crate::cli) fn describe(file: &Path) -> Result<ExitCode, Failure> {
     let question: Question = serde_json::from_slice(&fs::read(file).usage()?).usage()?;
     let variables = crate::environment::variables().collect();
@@ -87,7 +83,7 @@ pub(in crate::cli) fn describe(file: &Path) -> Result<ExitCode, Failure> {
             None => json!(find(nodes[0]).await.unwrap_or(Served::Nothing)),
         }
     });
-    fs::write(answer_file(file), answer.to_string()).unavailable()?;
+    serde_json::to_writer(io::stdout(), &answer).unavailable()?;
     Ok(ExitCode::Unknown)
 }
 

@@ -4,7 +4,7 @@
 
 use super::FILE;
 use super::candidate::{Candidate, merge};
-use super::describe::{Question, answer_file};
+use super::describe::Question;
 use super::examples::Examples;
 use super::openapi::served::Served;
 use super::yaml::flow;
@@ -15,8 +15,10 @@ use chaos::plan::server::ServerPlan;
 use chaos::plan::setup::SetupStep;
 use chaos::targets::Targets;
 use chaos::workload::load;
+use nix::fcntl::{FcntlArg, FdFlag, fcntl};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
+use std::os::fd::AsRawFd;
 use std::process::{Command, Stdio};
 use std::{env, fs, io};
 
@@ -149,28 +151,26 @@ impl Trials<'_> {
         }
     }
 
-    /// Returns the answer, and the nodes that may explain a failure. It runs in real time, because no file leaves an exact run.
+    /// Returns the answer, and the nodes that may explain a failure. It runs in real time, because a guest inherits no file.
     fn ask<T: DeserializeOwned>(
         &self,
         base: &Candidate,
         examples: Option<&Examples>,
     ) -> Result<(T, Vec<String>), Failed> {
-        let directory = tempfile::tempdir()?;
-        let file = directory.path().join("question.json");
-        let [chaos, path] = [&env::current_exe()?, &file].map(|it| quoted(&it.to_string_lossy()));
+        let [(_question, question), (_answer, answer)] = [inherited_file()?, inherited_file()?];
+        let chaos = quoted(&env::current_exe()?.to_string_lossy());
         let variables = examples.map(Examples::variables).unwrap_or_default();
-        let step = json!({ "setup": [{ "run": format!("{chaos} describe {path}") }], "tests": "true", "env": variables });
+        let step = json!({ "setup": [{ "run": format!("{chaos} describe {question} > {answer}") }], "tests": "true", "env": variables });
         let mut workload = base.workload();
         merge(&mut workload["target"], &step);
         if let Some(keys) = workload.as_object_mut() {
             keys.retain(|key, _| ["target", "nodes"].contains(&key.as_str()));
         }
         let server = self.server(&workload)?.expect("only a server has `setup`");
-        fs::write(&file, json!(Question::new(&server, examples)).to_string())?;
+        fs::write(&question, json!(Question::new(&server, examples)).to_string())?;
         let report = self.run(&workload, false)?;
         let failed = Failed::of(&report);
-        let answer =
-            fs::read(answer_file(&file)).ok().and_then(|it| serde_json::from_slice(&it).ok());
+        let answer = fs::read(&answer).ok().and_then(|it| serde_json::from_slice(&it).ok());
         answer
             .map(|answer| (answer, suspects(&report)))
             .ok_or(Failed { why: format!("the project did not start: {failed}"), ..failed })
@@ -206,6 +206,14 @@ impl Trials<'_> {
             Failed::new("the run could not begin, for the reason above".to_owned())
         })
     }
+}
+
+/// An anonymous file, and its path in this process and its descendants. A run can write to no other file of the host.
+fn inherited_file() -> io::Result<(fs::File, String)> {
+    let file = tempfile::tempfile()?;
+    fcntl(&file, FcntlArg::F_SETFD(FdFlag::empty()))?;
+    let path = format!("/dev/fd/{}", file.as_raw_fd());
+    Ok((file, path))
 }
 
 #[cfg(test)]
