@@ -8,7 +8,7 @@ use crate::container::{directory_like, owner_like};
 use chaos_property::Execution;
 use nix::unistd::{AccessFlags, access};
 use rustix::fs::{XattrFlags, lgetxattr, llistxattr, lsetxattr};
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File, Metadata};
 use std::io;
 use std::os::unix::fs::{MetadataExt, symlink};
@@ -50,7 +50,7 @@ pub(super) struct Copies {
     /// The paths on the host.
     pub(super) paths: BTreeSet<PathBuf>,
     /// The original of each regular file, by the inode of its copy.
-    pub(super) originals: HashMap<u64, Metadata>,
+    pub(super) originals: BTreeMap<u64, Metadata>,
 }
 
 impl Copies {
@@ -95,7 +95,7 @@ impl Project {
     pub(super) fn copy(&self, upper: &Path, opaque: &str) -> Copies {
         let place =
             |path: &Path| upper.join(path.strip_prefix(&self.path).expect("it is an entry"));
-        let (mut copies, mut links) = (Copies::default(), HashMap::new());
+        let (mut copies, mut links) = (Copies::default(), BTreeMap::new());
         let trees = if self.has_large_budget() {
             smallest(&self.entries, LARGE)
         } else {

@@ -101,10 +101,8 @@ impl Commands {
         let reporters =
             Reporters::add(&mut process, directory.clone(), &site.arena).map_err(failed)?;
         if !is_contained && (site.spec.target.is_test() || command.kind == CommandKind::Suite) {
-            process.user = User::Caller;
-            let mut own =
-                [&site.place(node).drive, &directory].into_iter().filter(|own| own.exists());
-            own.try_for_each(|own| site.arena.give_to_caller(own)).map_err(failed)?;
+            run_as_caller(&mut process, &site, [&site.place(node).drive, &directory])
+                .map_err(failed)?;
         }
         let is_verbose = process.env.iter().any(|(name, _)| name == IS_VERBOSE);
         let spawned = match process.kind {
@@ -257,6 +255,13 @@ impl Commands {
     pub(super) fn set_baseline(&mut self, baseline: SuiteBaseline) {
         self.baseline = Some(baseline);
     }
+}
+
+/// Gives a test the permissions of the user, and those of the `own` directories that exist.
+fn run_as_caller(process: &mut NodeCommand, site: &Site, own: [&Path; 2]) -> io::Result<()> {
+    process.user = User::Caller;
+    let mut existing = own.into_iter().filter(|directory| directory.exists());
+    existing.try_for_each(|directory| site.arena.give_to_caller(directory))
 }
 
 fn add_variables(
