@@ -6,6 +6,7 @@ mod evidence;
 mod hiding;
 mod limits;
 mod proxy;
+mod refusals;
 mod rules;
 
 use crate::cli_support::{Ended, Home, says};

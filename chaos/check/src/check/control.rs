@@ -2,6 +2,7 @@
 //!
 //! Few servers fail that. If one does, its workload more likely describes it wrongly, and the history says how.
 
+use crate::properties::linearizable::refused_write::RefusedWrite;
 use crate::properties::recovery::{last_responses, unresponsive};
 use chaos_checker::Value;
 use chaos_network::LinkParams;
@@ -97,6 +98,7 @@ pub enum Cause {
     Exhausted,
     /// A node stops responding under load alone.
     Hangs,
+    RefusedWrite,
     Unclear,
 }
 
@@ -120,6 +122,12 @@ pub struct Diagnosis {
 /// None if the violation involves more than one node, because the replicas may really differ.
 pub fn diagnose(plan: &Plan, execution: &Recorded, evidence: &Evidence) -> Option<Diagnosis> {
     let (operations, exchanges) = (Timeline::of(execution).operations, Exchange::all(execution));
+    if let Some(RefusedWrite { write, read }) =
+        RefusedWrite::behind(&plan.model, &operations, evidence)
+    {
+        let shown = [write, read].into_iter().filter_map(|one| exchanges.get(&one.end?.index));
+        return Some(Diagnosis { cause: Cause::RefusedWrite, exchanges: shown.cloned().collect() });
+    }
     let involved: Vec<_> =
         operations.iter().filter(|it| evidence.events.contains(&it.call.index)).collect();
     let wrong = *involved.last()?;
@@ -201,6 +209,7 @@ impl fmt::Display for Cause {
             Cause::DefaultValue(value) => write!(f, "the server returns the default value {value} instead of none. Check `value` and `missing`"),
             Cause::Exhausted => f.write_str("the load alone uses something up, such as a quota, a session or a pool that leaks"),
             Cause::Hangs => f.write_str("a node hangs under the load alone, so look for a deadlock or a call without a timeout"),
+            Cause::RefusedWrite => f.write_str("a response that counts as a refusal also follows writes that take effect"),
             Cause::Unclear => f.write_str("the write and the read name different objects, or the server applies writes later"),
         }
     }

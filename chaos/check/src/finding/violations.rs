@@ -7,6 +7,7 @@ use crate::check::PropertyExt;
 use crate::check::anomaly::{self, Anomaly};
 use crate::check::{Outcome, Property, Verdict, Violation, check, each_flaw, has_several_flaws};
 use crate::check::{timeliness, with_run};
+use crate::properties::linearizable::refused_write::{RefusedWrite, without_refusals};
 use crate::properties::{confirmation, no_crash, transfers};
 use chaos_checker::Budget;
 use chaos_node::{LOST_COMMIT, Nanos, NodeId};
@@ -140,6 +141,10 @@ pub(super) fn symptoms(plan: &Plan, execution: &Recorded, outcomes: &[Outcome]) 
             let place = all[before].place;
             all.extend(flaws.iter().map(|milder| Symptom { place, ..in_run(milder) }));
         }
+        if property == Property::LINEARIZABLE || first.flaw == anomaly::NEVER_WRITTEN {
+            let own = all.split_off(before);
+            all.extend(with_refused_write(own, plan, execution));
+        }
     }
     all.sort_by_key(|it| it.place);
     let mut seen = BTreeSet::new();
@@ -147,6 +152,31 @@ pub(super) fn symptoms(plan: &Plan, execution: &Recorded, outcomes: &[Outcome]) 
     if all.iter().any(|symptom| symptom.violation.property == Property::TESTS) {
         add_subtests(&mut all, execution);
     }
+    all
+}
+
+/// Renames the first symptom of a property that a refused write explains. The others become those that remain if such
+/// writes may take effect, so that it neither causes nor hides one.
+fn with_refused_write(mut all: Vec<Symptom>, plan: &Plan, execution: &Recorded) -> Vec<Symptom> {
+    let operations = Timeline::of(execution).operations;
+    let found = all.iter().enumerate().find_map(|(place, symptom)| {
+        Some((place, RefusedWrite::behind(&plan.model, &operations, &symptom.violation)?))
+    });
+    let Some((place, refused)) = found else { return all };
+    let Symptom { mut violation, id, .. } = all.remove(place);
+    refused.restate(&mut violation);
+    let advice = format!(". {}", refused.advice(plan));
+    violation.summary.push_str(&advice);
+    plan.target.names().apply(&mut violation.summary);
+    let alone = Plan { checks: vec![violation.property], ..plan.clone() };
+    let rest = without_refusals(execution);
+    let outcomes = check(&alone, &rest, &Budget { configurations: 100_000, ..Budget::default() });
+    if !outcomes.iter().any(|outcome| matches!(outcome.verdict, Verdict::Unknown(_))) {
+        all = symptoms(&alone, &rest, &outcomes);
+    }
+    let named =
+        Symptom::named(violation, &["refused-write"], "A refused write took effect".to_owned());
+    all.push(Symptom { former: Some(id), ..named });
     all
 }
 

@@ -3,13 +3,16 @@
 //! A refusal promises that a write never takes effect, so the checker leaves that write out and sees a value from
 //! nowhere. Either the server is wrong, or the workload counts a response as a refusal that is none.
 
-use chaos_checker::Value;
+use chaos_checker::{EventType, Value};
+use chaos_client::GaveUp;
 use chaos_consensus::evidence::At;
 use chaos_node::{Nanos, is_compare_and_set};
-use chaos_property::{Evidence, Operation};
+use chaos_plan::facts::Recorded;
+use chaos_plan::plan::Plan;
+use chaos_property::{Evidence, Operation, Timeline};
 use chaos_text::text::{bare, shortened};
 use rustc_hash::FxHashMap;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// A write that failed, and the operation that saw its value.
 pub(crate) struct RefusedWrite<'a> {
@@ -56,6 +59,44 @@ impl<'a> RefusedWrite<'a> {
         evidence.events.sort_unstable();
         evidence.events.dedup();
     }
+
+    /// Names the key of the workload that made the write fail. `refused` ends an operation, and after `redirect` its
+    /// client goes on until it gives up.
+    pub(crate) fn advice(&self, plan: &Plan) -> String {
+        let rules = plan.target.server.as_ref().and_then(|server| server.http());
+        let rule = rules.map(|rules| match self.write.end.and_then(GaveUp::of) {
+            Some(_) => ("redirect", &rules.redirect),
+            None => ("refused", &rules.refused),
+        });
+        match rule.filter(|(_, matchers)| matchers.iter().next().is_some()) {
+            Some((key, _)) => {
+                format!("The response matched `{key}`: narrow that rule, or fix the server")
+            }
+            None => {
+                "A node must not refuse or redirect a write that may still take effect".to_owned()
+            }
+        }
+    }
+}
+
+/// The execution in which each refused write whose value was seen has an unknown outcome. What that violates is another
+/// failure.
+pub(crate) fn without_refusals(execution: &Recorded) -> Recorded {
+    let mut by_key = BTreeMap::<Value, Vec<Operation<'_>>>::new();
+    for operation in Timeline::of(execution).operations {
+        by_key.entry(operation.key()).or_default().push(operation);
+    }
+    let mut ends = BTreeSet::new();
+    for operations in by_key.values() {
+        let sources = Sources::of(operations.iter());
+        let seen = operations.iter().flat_map(|read| sources.refused_in(read));
+        ends.extend(seen.filter_map(|write| write.end).map(|end| end.index));
+    }
+    let mut changed = execution.clone();
+    for event in changed.history.iter_mut().filter(|event| ends.contains(&event.index)) {
+        event.kind = EventType::Info;
+    }
+    changed
 }
 
 /// A compare-and-set has the old value first.
@@ -146,9 +187,12 @@ impl<'a> Sources<'a> {
 
 #[cfg(test)]
 mod tests {
+    use crate::check::check;
+    use crate::finding::{Case, Failure, Signature};
     use crate::properties::linearizable::PROPERTY;
     use crate::testing::{history, invalid, judge};
-    use chaos_checker::EventType;
+    use chaos_checker::{Budget, EventType};
+    use chaos_plan::facts::Recorded;
 
     /// The summary of operations in turn, of which the second is refused as a protocol in Rust does it.
     fn summary(model: &str, operations: &str) -> String {
@@ -173,6 +217,50 @@ mod tests {
             let summary = summary(model, operations);
             assert_eq!(summary.contains("was refused at 2.001 s"), is_named, "{summary}");
             assert_eq!(summary.contains("n2 is not the leader"), is_named, "{summary}");
+        }
+    }
+
+    /// The failures of operations in turn, of which the second is refused as a protocol in Rust does it.
+    fn failures(model: &str, operations: &str, accepted: &[&str]) -> Vec<Failure> {
+        let (plan, mut execution) = history(model, operations);
+        execution.history[3].kind = EventType::Fail;
+        execution.history[3].error = Some("timed out: n2 is not the leader, and names none".into());
+        let execution = Recorded::from(execution);
+        let outcomes = check(&plan, &execution, &Budget::default());
+        let accepted = accepted.iter().map(|id| id.parse().unwrap()).collect();
+        Case::new(plan, execution, outcomes, &accepted).failures
+    }
+
+    #[test]
+    fn a_refused_write_has_its_own_symptom_and_hides_no_other() {
+        for (model, operations, expected) in [
+            ("kv", "put=a put=b get=a", ""),
+            ("kv", "put=a put=b get=b", "refused-write"),
+            ("kv", "append=a append=b append=c get=abc", "refused-write"),
+            ("kv", "append=a put=b append=c get=bc get=bc", "refused-write"),
+            ("set", "add=1 add=2 read=[1,2]", "refused-write"),
+            ("kv", "put=a put=b get=z", "value-never-written"),
+            ("kv", "append=ab append=b append=c get=ab", "lost-write"),
+            ("kv", "put=a put=b get=b get=z", "refused-write value-never-written"),
+            ("kv", "put=a put=b get=b put=c get=null", "refused-write lost-write"),
+        ] {
+            let all = failures(model, operations, &[]);
+            let names = all.iter().map(|failure| failure.id.symptom().replace("linearizable/", ""));
+            assert_eq!(Vec::from_iter(names).join(" "), expected, "{operations}");
+        }
+    }
+
+    #[test]
+    fn an_earlier_id_covers_a_refused_write_and_the_new_one_covers_nothing_else() {
+        let (old, new) = ("linearizable/value-never-written", "linearizable/refused-write");
+        assert_eq!(failures("kv", "put=a put=b get=b", &[old])[0].id.symptom(), old);
+        assert_eq!(failures("kv", "put=a put=b get=z", &[new])[0].id.symptom(), old);
+        let refused = failures("kv", "put=a put=b get=b", &[]).remove(0);
+        for stored in [
+            Signature::Symptom { id: old.parse().unwrap(), needs_proof: false },
+            Signature::Kind("linearizable: value-never-written".to_owned().into()),
+        ] {
+            assert!(stored.matches(&refused), "{stored}");
         }
     }
 }
