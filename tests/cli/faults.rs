@@ -1,6 +1,6 @@
 //! Graceful shutdowns, resets, DNS and commands, against `tests/services/fragile.py`.
 
-use crate::cli_support::{Ended, Home, names, repository};
+use crate::cli_support::{Ended, Home, names, repository, says};
 use std::fs;
 
 /// The shell stays the parent of each program.
@@ -146,4 +146,34 @@ fn a_fault_that_is_not_healed_leaves_the_run_unknown() {
             .contains("was not healed: `echo stuck; false` failed (exit status: 1): stuck"),
         "{ended}"
     );
+}
+
+#[test(slow, needs(Kernel))]
+fn each_command_of_a_script_must_succeed() {
+    for (last, code) in [("true", 0), ("echo $TOKEN is not welcome; exit 3", 1)] {
+        let home = Home::with(&format!(
+            "target: {{ run: 'echo leader; sleep 999', leader: leader, steps_down: retired, env: [TOKEN] }}
+nodes: 1
+steps:
+  - inject: {{ fault: {{ command: {{ run: 'true' }} }} }}
+  - inject: {{ fault: {{ command: {{ run: '{last}' }} }} }}"
+        ));
+        let mut command = home.command(&["run", "w.yaml", "--exact", "--seed", "1", "--no-shrink"]);
+        let ended = Ended::from(command.env("TOKEN", "x9Qz7Lw2Vb8K").output().unwrap()).code(code);
+        if code == 1 {
+            says(
+                &ended,
+                "step 2 (line 5): expected `echo $TOKEN is not welcome; exit 3` to exit with 0",
+            );
+            says(&ended, "it failed (exit status: 3): ");
+            assert!(!ended.out.contains("x9Qz7Lw2Vb8K"), "{ended}");
+        }
+    }
+}
+
+#[test]
+fn a_script_whose_command_cannot_run_is_unknown() {
+    let home =
+        Home::with("{ target: raft, steps: [inject: { fault: { command: { run: 'false' } } }] }");
+    says(&run(&home, "--sim").code(2), "could not run its command `false`");
 }

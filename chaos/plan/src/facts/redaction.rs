@@ -10,6 +10,7 @@ use crate::facts::{Payload, Recorded};
 use crate::plan::Plan;
 use chaos_checker::EventType;
 use chaos_node::Observation;
+use chaos_property::ScriptEnd;
 use chaos_text::secrets::Secrets;
 use regex_lite::Regex;
 use serde_json::Value as Json;
@@ -59,6 +60,13 @@ pub fn hide_secrets(recorded: &mut Recorded, plan: &Plan, secrets: &[String]) {
     }
     for fault in &mut execution.faults {
         texts.extend(fault.effect.iter_mut().chain([&mut fault.what]));
+    }
+    match &mut execution.script {
+        Some(ScriptEnd::Failed(failure)) => {
+            texts.extend([&mut failure.expected, &mut failure.seen]);
+        }
+        Some(ScriptEnd::Unseen(why)) => texts.push(why),
+        Some(ScriptEnd::Passed) | None => {}
     }
     for message in execution.messages.iter_mut().flat_map(|messages| &mut messages.sent) {
         texts.extend(&mut message.text);

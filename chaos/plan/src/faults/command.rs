@@ -1,7 +1,7 @@
 //! The user's own command as a fault, such as a failover, a compaction or a membership change.
 //!
 //! It **may** do whatever the command does, and lasts until that and its `heal` have exited. It **never** overlaps with
-//! another such fault, except where the search starts two at once. A run whose `heal` does not succeed is inconclusive. With `restart` it owns the downtime of its
+//! another such fault, except where the search or a script starts two at once. A run whose `heal` does not succeed is inconclusive. With `restart` it owns the downtime of its
 //! victims: no other fault stops or starts them, and their exit is no crash.
 
 use super::source::{Draw, Keys, Reader, Victims, keys, one_of};

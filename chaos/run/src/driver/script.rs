@@ -46,6 +46,13 @@ impl Driver<'_> {
         }
     }
 
+    /// The `run` of a fault `command` has failed. `how` is a clause, such as "for n1 it failed (exit status: 1)".
+    pub fn command_failed(&mut self, fault: usize, how: &str, now: Nanos) {
+        if let Some(script) = &mut self.script {
+            script.command_failed(fault, how, now);
+        }
+    }
+
     pub(super) fn has_assigned_operations(&self) -> bool {
         self.script.as_ref().is_some_and(Script::assigns_operations)
     }

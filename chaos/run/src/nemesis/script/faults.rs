@@ -42,6 +42,7 @@ impl Script {
                 let first = nemesis.faults.len();
                 let orders = self.inject(act, nodes, now, nemesis);
                 self.hold(act, first, nemesis);
+                self.expect_commands(first, nemesis);
                 orders
             }
         }
@@ -97,7 +98,11 @@ impl Script {
                 let (view, lasts) =
                     (View { leader: self.presumed_leader() }, lasts.unwrap_or(OPEN_ENDED));
                 let (at, when) = self.points.take_reached().unwrap_or((now, Moment::Anytime));
-                for fault in faults {
+                for mut fault in faults {
+                    if let Fault::Command(command) = &mut fault {
+                        // An earlier step's command lasts until a step ends it, and must not suppress this one.
+                        command.overlaps |= !self.is_generated;
+                    }
                     let (index, when) = (nemesis.faults.len(), when.clone());
                     nemesis.faults.push(PlannedFault { at, when, lasts, fault, draw: *draw });
                     nemesis.strike(index, now, &view, &mut orders);

@@ -10,6 +10,7 @@
 //! whenever they arrive.
 
 mod cluster;
+mod commands;
 mod expectations;
 mod faults;
 mod load;
@@ -26,6 +27,7 @@ use chaos_plan::plan::script::{Act, Condition, NodeRef, ScriptStep, Selection};
 use chaos_plan::plan::{Plan, PlannedOperation};
 use chaos_property::{ScriptEnd, ScriptFailure};
 use cluster::Cluster;
+use commands::Commands;
 use faults::Held;
 use load::Load;
 use points::Points;
@@ -94,6 +96,7 @@ pub struct Script {
     counted: Option<Sent>,
     /// Its faults that have not ended, by their index in the nemesis.
     held: BTreeMap<usize, Held>,
+    commands: Commands,
     /// Whether a fault whose time is over still waits for the world.
     is_healing: bool,
     /// When it began. The times of the nemesis count from then.
@@ -167,6 +170,7 @@ impl Script {
             awaits_orders: false,
             load: Load::new(plan),
             held: BTreeMap::new(),
+            commands: Commands::default(),
             is_healing: false,
             points: Points::default(),
         })
@@ -347,8 +351,9 @@ impl Script {
     /// The result after the last step has passed.
     fn conclude(&mut self) -> ScriptEnd {
         self.observe_deferred();
-        match self.steps.iter().find_map(|step| self.cluster.missing_evidence(&step.act)) {
-            Some(why) => ScriptEnd::Unseen(why.to_owned()),
+        let missing = self.steps.iter().find_map(|step| self.cluster.missing_evidence(&step.act));
+        match missing.map(str::to_owned).or(self.commands.skipped.take()) {
+            Some(why) => ScriptEnd::Unseen(why),
             None => ScriptEnd::Passed,
         }
     }

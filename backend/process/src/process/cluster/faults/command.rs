@@ -4,8 +4,10 @@ use crate::process::cluster::nodes::Node;
 use crate::process::launcher::{Launcher, Site, on_host};
 use crate::process::{Kind, NodeProcess};
 use chaos_node::{Nanos, NodeId};
+use chaos_plan::crash_reports::Report;
 use chaos_plan::faults::command::{Command, NO_HEAL_IN_CONTAINERS, Stage};
 use chaos_text::text::shortened;
+use std::collections::VecDeque;
 use std::fs::File;
 use std::io::Read;
 use std::process::ExitStatus;
@@ -14,6 +16,8 @@ use std::process::ExitStatus;
 const PAUSE: Nanos = Nanos::from_millis(250);
 /// Bytes of output that are read at a time.
 const CHUNK: u64 = 1 << 20;
+/// Lines of output that are searched for an error message.
+const LAST_LINES: usize = 200;
 
 /// One stage of a fault for one node.
 pub(super) struct FaultCommand {
@@ -25,7 +29,8 @@ pub(super) struct FaultCommand {
     deadline: Nanos,
     running: Option<(NodeProcess, File)>,
     next_attempt: Nanos,
-    last_line: String,
+    /// The last lines that the present attempt has printed.
+    output: VecDeque<String>,
     /// Why the last attempt did not succeed.
     failure: Option<String>,
 }
@@ -46,7 +51,7 @@ impl FaultCommand {
         stage: Stage,
         now: Nanos,
     ) -> FaultCommand {
-        let (deadline, last_line) = (now + command.timeout, String::new());
+        let deadline = now + command.timeout;
         if command.restart {
             node.may_exit = true;
         }
@@ -59,7 +64,7 @@ impl FaultCommand {
             deadline,
             running: None,
             next_attempt: now,
-            last_line,
+            output: VecDeque::new(),
             failure: None,
         }
     }
@@ -87,10 +92,10 @@ impl FaultCommand {
             Some(status) if matches!(status.code(), Some(126 | 127)) => {
                 return Some(Outcome::Inconclusive(format!(
                     "{label} could not start a program{}",
-                    self.last_line
+                    self.message()
                 )));
             }
-            Some(status) => format!("failed ({status}){}", self.last_line),
+            Some(status) => format!("failed ({status}){}", self.message()),
             None if now > self.deadline => {
                 let late = || format!("did not finish within {}", self.command.timeout);
                 self.failure.take().unwrap_or_else(late)
@@ -119,9 +124,20 @@ impl FaultCommand {
         let _ = output.take(CHUNK).read_to_end(&mut bytes);
         for line in String::from_utf8_lossy(&bytes).lines().filter(|line| !line.trim().is_empty()) {
             node.output.add("[command] ", format!("{line}\n").as_bytes(), now);
-            self.last_line = format!(": {}", shortened(line.trim(), 200));
+            if self.output.len() == LAST_LINES {
+                self.output.pop_front();
+            }
+            self.output.push_back(line.to_owned());
         }
         status
+    }
+
+    /// A colon and the headline of its last exception or panic, or else its last line. Empty if it printed nothing.
+    fn message(&self) -> String {
+        let output = Vec::from_iter(self.output.iter().map(String::as_str)).join("\n");
+        let headline = Report::all(&output).last().map(|report| report.headline());
+        let line = headline.as_ref().or(self.output.back());
+        line.map(|line| format!(": {}", shortened(line.trim(), 200))).unwrap_or_default()
     }
 
     fn start(
@@ -149,7 +165,7 @@ impl FaultCommand {
             false => site.arena.spawn_client(&command),
         };
         let mut process = spawned.map_err(|error| format!("did not start ({error})"))?;
-        self.last_line.clear();
+        self.output.clear();
         self.running = process.take_stdout().map(|output| (process, output.into()));
         Ok(())
     }

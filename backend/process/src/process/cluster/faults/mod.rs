@@ -57,6 +57,15 @@ impl Faults {
         self.idle_until
     }
 
+    /// How the command of a fault has failed for the first of its victims.
+    pub(super) fn command_failure(&self, fault: usize) -> Option<&str> {
+        self.outcomes
+            .get(&fault)?
+            .iter()
+            .find_map(|outcome| outcome.as_ref().err())
+            .map(String::as_str)
+    }
+
     /// Makes a node a new container, if a fault has asked for that.
     pub(super) fn before_start(
         &mut self,

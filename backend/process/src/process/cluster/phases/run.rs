@@ -382,7 +382,12 @@ impl Run<'_, '_> {
                     self.pass(Event::Attempt { client, attempt: Attempt::Answered(reply) })?;
                 }
                 News::Down { node, crashed } => self.pass(Event::Down { node, crashed })?,
-                News::Executed { fault, node } => self.pass(Event::Executed { fault, node })?,
+                News::Executed { fault, node } => {
+                    if let Some(how) = self.cluster.faults.command_failure(fault) {
+                        self.driver.command_failed(fault, how, self.cluster.now());
+                    }
+                    self.pass(Event::Executed { fault, node })?;
+                }
                 News::Observed { index, is_current, has_time } => {
                     let (now, traced) =
                         (self.cluster.now(), &self.cluster.context.recorder.trace()[index]);
