@@ -9,8 +9,10 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 
-const VERSIONS: [&str; 8] =
-    ["cf0f6e1", "210cc40", "d423be8d", "fb16be2d", "db2eda94", "8fa84cdb", "abeb2777", "b5b0cf49"];
+const VERSIONS: [&str; 9] = [
+    "cf0f6e1", "210cc40", "d423be8d", "fb16be2d", "db2eda94", "8fa84cdb", "abeb2777", "b5b0cf49",
+    "21208234",
+];
 /// Those that saved runs of real processes.
 const LATER_VERSIONS: [&str; 2] = ["210cc40", "d423be8d"];
 
@@ -64,7 +66,7 @@ fn saved_failures_come_back() {
 
 #[test]
 fn a_stored_measurement_verifies_a_fix() {
-    for home in ["db2eda94", "8fa84cdb", "abeb2777", "b5b0cf49"].map(saved) {
+    for home in ["db2eda94", "8fa84cdb", "abeb2777", "b5b0cf49", "21208234"].map(saved) {
         assert!(home.chaos(&["replay", "run", "--verify"]).code(1).out.contains("✗ not fixed"));
         let workload = home.read("small.yaml");
         home.write("small.yaml", &workload.replace(", mutant: ack-before-sync", ""));
