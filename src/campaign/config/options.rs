@@ -226,7 +226,7 @@ pub struct WorldOptions {
     /// Keep the nodes' files on this disk during a run, instead of in memory
     #[arg(long, value_name = "DIR", conflicts_with = "sim")]
     pub data_dir: Option<PathBuf>,
-    /// In real time, let nodes write to the working directory itself, not to a private view of it
+    /// In real time, let nodes change your files and reach your Unix sockets
     #[arg(long, conflicts_with_all = ["sim", "exact"])]
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub write_through: bool,

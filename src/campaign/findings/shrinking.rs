@@ -247,13 +247,7 @@ impl Examiner<'_> {
         }
         shrunk.exact = execution.exact.as_ref().map(|it| it.repeat == Repeat::Alike);
         let Some(folder) = &subject.run.folder else { return (shrunk, None) };
-        let is_first = subject.run.failures().first() == Some(&subject.failure);
-        let name = match is_first {
-            true => SHRUNK.to_owned(),
-            false => {
-                format!("{SHRUNK}-{:08x}", fnv1a(subject.failure.id.symptom().as_bytes()) as u32)
-            }
-        };
+        let name = folder_name(subject);
         let (saved, mut unsaved) =
             self.store().save(&case.plan, &execution, case.outcomes, Some(folder.join(&name)));
         if saved.folder.is_some() {
@@ -265,6 +259,14 @@ impl Examiner<'_> {
         }
         (shrunk, unsaved)
     }
+}
+
+/// The name of a counterexample's folder, in that of its run.
+fn folder_name(subject: &Subject) -> String {
+    if subject.run.failures().first() == Some(&subject.failure) {
+        return SHRUNK.to_owned();
+    }
+    format!("{SHRUNK}-{:08x}", fnv1a(subject.failure.id.symptom().as_bytes()) as u32)
 }
 
 /// Without a plan, shrinking begins.
