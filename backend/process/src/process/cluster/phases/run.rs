@@ -133,11 +133,12 @@ pub async fn run<'p>(
 }
 
 fn check_read_time(plan: &Plan, served: &Served) -> Result<(), String> {
-    let reads = served.read_time * plan.timed_reads() as u64;
+    let timed = if plan.excludes_own_time() { 1 } else { plan.timed_reads() };
+    let reads = served.read_time * timed as u64;
     if reads > plan.recovery && plan.has_deadline() && plan.checks.contains(&Property::RECOVERY) {
         let (recovery, enough) = (plan.recovery, reads.as_millis().div_ceil(1_000) * 2);
         return Err(format!(
-            "even without faults, reading all keys takes longer than `recovery` ({recovery}): try `recovery: {enough}s`"
+            "even without faults, reading takes longer than `recovery` ({recovery}): try `recovery: {enough}s`"
         ));
     }
     Ok(())
