@@ -2,7 +2,6 @@
 
 use super::Order;
 use super::command::{Command, Stage};
-use crate::plan::server::ServerPlan;
 use chaos_node::NodeId;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -39,11 +38,8 @@ struct ActiveCommand {
 }
 
 impl Done {
-    pub fn new(server: Option<&ServerPlan>) -> Done {
-        Done {
-            upgrade_order: server.map(ServerPlan::upgrade_order).unwrap_or_default(),
-            ..Done::default()
-        }
+    pub fn new(upgrade_order: Vec<(NodeId, NodeId)>) -> Done {
+        Done { upgrade_order, ..Done::default() }
     }
 
     /// Keeps nodes down. Returns those that still run, perhaps in their grace period.

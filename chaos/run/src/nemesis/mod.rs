@@ -145,7 +145,9 @@ impl Nemesis {
             is_cancelled: false,
             quiet_until: Nanos::ZERO,
             records: BTreeMap::new(),
-            done: Done::new(target.server.as_ref()),
+            done: Done::new(
+                target.server.iter().flat_map(|server| server.upgrade_order()).collect(),
+            ),
             drill: Drill::none(),
         }
     }
