@@ -4,6 +4,7 @@ use super::Reader;
 use super::events::TestEvent;
 use super::javascript::Thrown;
 use super::results::Results;
+use super::scope::{Namesakes, Scope};
 use super::words::{brief, number};
 
 #[derive(Default)]
@@ -13,6 +14,8 @@ pub(super) struct Mocha {
     /// It has a line for each suite, and ends in a colon.
     title: Option<String>,
     failed: Option<Thrown>,
+    /// The epilogue does not say which file a test is in.
+    namesakes: Namesakes,
 }
 
 impl Reader for Mocha {
@@ -23,7 +26,7 @@ impl Reader for Mocha {
         let text = line.strip_prefix("  ")?;
         match number(text).zip(text.split_once(' ')) {
             Some((passed, (_, rest))) if rest.starts_with("passing (") => {
-                self.failed = None;
+                (self.failed, self.namesakes) = (None, Namesakes::default());
                 events.push(TestEvent::Summary { executed: passed, skipped: 0 });
             }
             _ if !known.is_identified() => {}
@@ -51,6 +54,7 @@ impl Reader for Mocha {
         {
             events.push(TestEvent::StoppedEarly);
         }
+        events.push(TestEvent::Entered(self.namesakes.number(Scope::default(), name)));
         events.push(TestEvent::failed(name));
         self.failed = Some(Thrown::by(name));
         Some(())

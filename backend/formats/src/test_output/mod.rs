@@ -42,12 +42,12 @@ pub use results::Unfinished;
 
 use chaos_node::Nanos;
 use chaos_plan::crash_reports::{CrashScanner, Report, without_colours};
-use chaos_plan::facts::notes::TestResult;
+use chaos_plan::facts::notes::{TestResult, flaw};
 use chaos_plan::plan::LoggedCrashes;
 use events::{Evidence, TestEvent};
 use results::{Case, Results};
 use serde::Deserialize;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 use words::brief;
 
@@ -406,7 +406,12 @@ LARGEST_REPORT >> 20
             counted.saturating_sub(names.named_failures.max(in_reports))
         };
         let left_out = self.later_failures().skip(MOST_OTHER_FAILURES).count();
-        self.texts.iter().map(unnamed).fold(left_out, usize::saturating_add)
+        // Names that differ only in white space or in their ends share an id, which must not cover both.
+        let names = BTreeSet::from_iter(
+            self.sources().flat_map(Results::failures).map(|case| &case.result.name),
+        );
+        let sharing = names.len() - BTreeSet::from_iter(names.iter().map(|name| flaw(name))).len();
+        self.texts.iter().map(unnamed).fold(left_out + sharing, usize::saturating_add)
     }
 
     /// Whether a summary counts a failure. One that structured results replace may be that of a runner which a test started.

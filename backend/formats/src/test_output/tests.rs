@@ -192,6 +192,14 @@ fn a_failure_that_is_only_counted_is_unnamed() {
 }
 
 #[test]
+fn no_id_stands_for_two_failures() {
+    assert_eq!(scan("1..2\nnot ok 1 - a b\nnot ok 2 - a-b").1.unnamed_failures(), 1);
+    let failure = |number| format!("  {number}) s\n       saves:\n     Error: lost\n\n");
+    let mocha = format!("  0 passing (1ms)\n  2 failing\n\n{}{}", failure(1), failure(2));
+    assert_eq!(scan(&mocha).0, "s > saves=Failed s > saves #2=Failed");
+}
+
+#[test]
 fn node_names_each_failure_that_it_counts() {
     let tree = "✖ a (1ms) # EXPECTED FAILURE\n✔ b (1ms) # EXPECTED FAILURE\n▶ p\n  ✖ c\n✖ p (1ms)\n\
                 ℹ fail 2\nℹ cancelled 1\n✖ failing tests:\n";
