@@ -443,6 +443,16 @@ fn a_delete_finds_a_key_only_if_it_exists() {
 }
 
 #[test]
+fn the_result_of_a_read_without_a_return_time_is_not_dropped() {
+    let home = Home::new();
+    for (read, code) in [("1,4", 64), ("1,4,5", 1), (",4", 0)] {
+        let rows = "client,op,key,value,call,return\n1,put,x,1,0,1\n1,put,x,2,2,3\n2,get,x,";
+        home.write("h.csv", &format!("{rows}{read}\n"));
+        home.chaos(&["check", "h.csv"]).code(code);
+    }
+}
+
+#[test]
 fn a_result_that_is_not_checked_gets_a_note() {
     for f in ["put", "delete", "append", "write", "add", "enqueue", "push", "lock"] {
         let note = format!("does not check the results of `{f}`");

@@ -119,7 +119,15 @@ impl OperationRecord {
             let fix = "add the field `applied`, true or false";
             return Err(Malformed::unclear("nothing says whether the `cas` matched", fix));
         }
-        if ret.is_none() && status == Status::Ok && stated.is_some() && (reads(&f) || f == "cas") {
+        // A logger may write zero values for the result of a pending operation.
+        let has_result = reads(&f)
+            && output.as_ref().is_some_and(|output| !output.is_nil())
+            && flat
+                .all(Role::Output)
+                .chain(flat.all(Role::Value))
+                .any(|field| !is_default(&field.form));
+        let has_succeeded = status == Status::Ok && (stated.is_some() || has_result);
+        if ret.is_none() && has_succeeded && (reads(&f) || f == "cas") {
             let problem =
                 format!("`{f}` succeeded but has no return time, so its result cannot be checked");
             return Err(Malformed::unclear(problem, "add its time as the field `return`"));
