@@ -248,6 +248,7 @@ impl Journal {
         lock(|| file.try_lock_shared(), folder)?;
         if journal.ended {
             journal.require(journal.stated.runs(), "runs", |_| true)?;
+            journal.require_violations()?;
         }
         Ok(journal)
     }

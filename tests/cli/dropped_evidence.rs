@@ -33,6 +33,10 @@ fn a_campaign_that_has_lost_its_violated_run_is_refused() {
         (lines[0].to_owned(), "runs. Restore"),
         (lines[0].to_owned() + &lines[1].replacen('{', "x", 1) + lines[2], "line 2 is damaged"),
         (journal.replace("\"w\",\"seed\":26", "\"v\",\"seed\":26"), "line 2 is damaged"),
+        (
+            lines[0].to_owned() + &lines[0].replace("\"seed\":25", "\"seed\":26") + lines[2],
+            "violated runs",
+        ),
     ] {
         home.write("stored/runs.jsonl", &damaged);
         for line in ["merge stored", "run --resume stored"] {
