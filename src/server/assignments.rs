@@ -1,7 +1,7 @@
 //! Finds the variables that a workload's commands set themselves, because their values may be secrets.
 //!
-//! Besides the commands it reads the shell scripts and `.env` files that they name, and Cargo's configuration if they start
-//! Cargo. `chaos test` passes a tool's variables through such a script. No other file is read: a pack has each file that
+//! Besides the commands it reads the shell scripts and `.env` files that they name, Cargo's configuration if they start Cargo,
+//! and the scripts of `package.json` if they start a package manager of Node.js. `chaos test` passes a tool's variables through such a script. No other file is read: a pack has each file that
 //! an exact run opened, so only those qualify that the command opens anyway.
 
 #![allow(clippy::disallowed_methods, reason = "the values are in the user's files")]
@@ -22,14 +22,16 @@ pub(super) fn of(plan: &ServerPlan) -> Vec<Variable> {
     for command in plan.commands() {
         found.scan(command);
     }
-    let Found { mut variables, mut files, starts_cargo } = found;
+    let Found { mut variables, mut files, starts_cargo, starts_npm } = found;
     // The commands of containers name the files of their images.
     if plan.is_self_contained() {
         return variables;
     }
     files.sort();
     files.dedup();
-    for text in files.iter().filter_map(|file| read(Path::new(file))) {
+    let package = starts_npm.then(|| read(Path::new("package.json"))).flatten();
+    let scripts = files.iter().filter_map(|file| read(Path::new(file)));
+    for text in scripts.chain(package.as_deref().map(scripts_of_package).unwrap_or_default()) {
         let mut found = Found::default();
         found.scan(&text);
         variables.extend(found.variables);
@@ -49,6 +51,12 @@ pub(super) fn of(plan: &ServerPlan) -> Vec<Variable> {
     variables
 }
 
+fn scripts_of_package(json: &str) -> Vec<String> {
+    let package: serde_json::Value = serde_json::from_str(json).unwrap_or_default();
+    let scripts = package["scripts"].as_object().into_iter().flatten();
+    scripts.filter_map(|(_, script)| script.as_str().map(str::to_owned)).collect()
+}
+
 fn read(path: &Path) -> Option<String> {
     let metadata = fs::metadata(path).ok()?;
     let is_script = metadata.is_file() && metadata.len() <= LARGEST_FILE;
@@ -61,6 +69,7 @@ struct Found {
     /// Shell scripts and `.env` files.
     files: Vec<String>,
     starts_cargo: bool,
+    starts_npm: bool,
 }
 
 impl Found {
@@ -68,17 +77,23 @@ impl Found {
         let (mut may_assign, mut previous) = (false, String::new());
         for Word { text, is_first, is_expanded } in words(script) {
             may_assign |= is_first;
+            if is_expanded {
+                self.variables.extend(defaults(&text));
+            }
             let name = text.rsplit(['/', '=']).next().unwrap_or_default();
             match text.split_once('=') {
                 Some((name, value)) if may_assign && is_variable(name) => {
-                    if !is_expanded {
-                        self.variables.push((name.to_owned(), value.to_owned()));
-                    }
+                    let values = match is_expanded {
+                        true => defaults(value).map(|(_, default)| default).collect(),
+                        false => vec![value.to_owned()],
+                    };
+                    self.variables.extend(values.into_iter().map(|value| (name.to_owned(), value)));
                 }
                 _ if may_assign && PREFIXES.contains(&&*text) => {}
                 _ => {
                     may_assign = false;
                     self.starts_cargo |= name == "cargo";
+                    self.starts_npm |= ["npm", "pnpm", "yarn"].contains(&name);
                     if previous == "-c" {
                         self.scan(&text);
                     } else if [".sh", ".env"].iter().any(|end| name.ends_with(end))
@@ -91,6 +106,16 @@ impl Found {
             previous = text;
         }
     }
+}
+
+/// The literal defaults in a word, as in `${NAME:-VALUE}` and `${NAME:=VALUE}`.
+fn defaults(word: &str) -> impl Iterator<Item = Variable> {
+    word.split("${").skip(1).filter_map(|rest| {
+        let (name, value) = rest.split_once('}')?.0.split_once(['-', '='])?;
+        let name = name.trim_end_matches(':');
+        (is_variable(name) && !value.contains(['$', '`']))
+            .then(|| (name.to_owned(), value.to_owned()))
+    })
 }
 
 fn is_variable(name: &str) -> bool {
@@ -162,7 +187,7 @@ fn first_string(toml: &str) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use super::{Found, Variable, of_cargo};
+    use super::{Found, Variable, of_cargo, scripts_of_package};
     use proptest::prelude::*;
     use proptest::test_runner::RngSeed;
 
@@ -185,6 +210,18 @@ mod tests {
         assert_eq!(listed(&found.variables), ["B=1", "C=2 3", "F=$5", "H=7"]);
         assert_eq!(found.files, ["./t.sh", ".env.test"]);
         assert!(found.starts_cargo);
+    }
+
+    #[test]
+    fn a_default_counts_under_both_names() {
+        let found = scanned("export A=\"${B:-x-1}\"; : ${C:=2} ${D:-$E} ${F}");
+        assert_eq!(listed(&found.variables), ["B=x-1", "A=x-1", "C=2"]);
+    }
+
+    #[test]
+    fn the_scripts_of_a_package_are_read_for_npm() {
+        assert!(scanned("npm test").starts_npm && !scanned("node test").starts_npm);
+        assert_eq!(scripts_of_package(r#"{"scripts":{"test":"A=1 mocha"}}"#), ["A=1 mocha"]);
     }
 
     #[test]
