@@ -8,6 +8,7 @@ use crate::properties::linearizable::refused_write::written;
 use chaos_checker::Value;
 use chaos_node::Nanos;
 use chaos_plan::faults::{Outage, outage};
+use chaos_plan::plan::AllowedLoss;
 use chaos_property::{Execution, Operation, Timeline};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -143,6 +144,25 @@ pub(crate) fn missed_write<'a>(
     let key = by_key(model, operations).remove(&read.key())?;
     let has_values = knows(model) && !key.is_counter && is_whole_read(read);
     if has_values { key.missed_among(read, counts).copied() } else { None }
+}
+
+/// Whether a read lacks a write that was acknowledged so long before the first fault, or after the last one, that no
+/// fault excuses its loss.
+pub(crate) fn exceeds(
+    model: &str,
+    execution: &Execution,
+    read: &Operation<'_>,
+    allowed: AllowedLoss,
+) -> bool {
+    let Some(window) = allowed.window() else { return false };
+    let applied =
+        || execution.faults.iter().filter_map(|fault| Some((fault.applied?, fault.ended)));
+    let is_safe = |write: &Operation<'_>| {
+        let called = Nanos(write.call.time.0);
+        applied().all(|(began, _)| ended(write) + window < began)
+            || applied().all(|(_, over)| over.is_some_and(|over| over + window < called))
+    };
+    missed_write(model, &Timeline::of(execution).operations, read, &is_safe).is_some()
 }
 
 /// Whether the read that ended at this time lacks no acknowledged write, but has an older value than an earlier read.

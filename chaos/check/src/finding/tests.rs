@@ -6,7 +6,7 @@ use chaos_checker::Budget;
 use chaos_node::{Nanos, Rng};
 use chaos_plan::faults::NodeSpec;
 use chaos_plan::faults::kill::Kill;
-use chaos_plan::plan::{Moment, PlannedFault};
+use chaos_plan::plan::{AllowedLoss, Moment, PlannedFault};
 use chaos_property::{Crash, Execution, FaultRecord, NodeRecord};
 
 fn id(text: &str) -> Id {
@@ -135,7 +135,10 @@ fn an_accepted_stale_read_covers_no_write_that_the_final_read_of_one_node_lacks(
     {
         let (plan, execution) =
             history("kv", &format!("put=a put=b get=a get=b put=c get={last_read}"));
-        assert_eq!(open(Plan { nodes: 3, ..plan }, execution, accepted), expected);
+        for allowed_loss in [None, Some(AllowedLoss::Recent(Nanos::from_millis(100)))] {
+            let plan = Plan { nodes: 3, allowed_loss, ..plan.clone() };
+            assert_eq!(open(plan, execution.clone(), accepted), expected);
+        }
     }
 }
 

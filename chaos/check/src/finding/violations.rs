@@ -256,8 +256,7 @@ fn anomalies(first: &Violation, plan: &Plan, execution: &Execution) -> Vec<Sympt
     }
     // Where reads can be stale, a loss needs the reads of all nodes. With fewer, an accepted stale read must not cover it.
     let has = |anomaly| proofs.iter().any(|(own, _)| *own == anomaly);
-    let may_hide_loss =
-        plan.allowed_loss.is_none() && has(Anomaly::StaleRead) && !has(Anomaly::LostWrite);
+    let may_hide_loss = has(Anomaly::StaleRead) && !has(Anomaly::LostWrite);
     for (anomaly, read) in proofs {
         // The checker's counterexample stands for the first anomaly.
         let violation =
@@ -268,6 +267,9 @@ fn anomalies(first: &Violation, plan: &Plan, execution: &Execution) -> Vec<Sympt
     if may_hide_loss
         && let Some(read) =
             anomaly::proofs(&plan.model, execution, seen, 1).get(&Anomaly::LostWrite)
+        && plan
+            .allowed_loss
+            .is_none_or(|allowed| anomaly::exceeds(&plan.model, execution, read, allowed))
     {
         let (violation, headline) =
             (by_read(read, Anomaly::LostWrite.defect()), title::headline(first));
