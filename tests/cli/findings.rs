@@ -246,7 +246,7 @@ fn half_a_fix_fails_a_verification_and_a_whole_one_states_its_limits() {
     for text in [
         "✗ not fixed",
         "The counterexample passes now",
-        "smallest counterexample so far: 1 fault and 1 node",
+        "smallest counterexample so far: 2 operations and 1 fault, 1 client and 1 node",
         "id linearizable/",
     ] {
         assert!(half.words().contains(text), "{half}");

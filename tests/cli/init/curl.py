@@ -140,11 +140,13 @@ def compare(chaos, seed):
     threading.Thread(target=server.serve_forever, daemon=True).start()
     commands = [command(number, server.server_port) for number in range(COMMANDS)]
     subprocess.run(["bash", "-ec", "\n".join(commands)], check=True, capture_output=True)
-    node = shlex.join(["python3", __file__, "serve", str(Path("chaos.jsonl").resolve())])
+    # A node can write to a file of the host only if it inherits the descriptor.
+    journal = os.open("chaos.jsonl", os.O_WRONLY | os.O_CREAT, 0o644)
+    node = shlex.join(["python3", __file__, "serve", f"/dev/fd/{journal}"])
     examples = "\n".join([*commands, "curl -X PUT localhost:8000/kv/a -d b", "curl localhost:8000/kv/a"])
-    # Nodes have a private copy of the working directory.
     Path("project").mkdir()
-    subprocess.run([chaos, "init", "--run", node, "--patience", "2m", "--curl", examples], cwd="project")
+    init = [chaos, "init", "--run", node, "--patience", "2m", "--curl", examples]
+    subprocess.run(init, cwd="project", pass_fds=[journal])
     expected, found = received("curl.jsonl"), received("chaos.jsonl")
     wrong = [number for number in range(COMMANDS) if len(found[number]) < 2 or {*found[number]} != {*expected[number]}]
     for number in wrong:
