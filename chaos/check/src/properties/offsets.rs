@@ -13,6 +13,7 @@ use chaos_consensus::evidence::listed;
 use chaos_node::Nanos;
 use chaos_node::behaviour::POLL;
 use chaos_property::{Definition, Operation, Run, Timeline, Verdict};
+use chaos_text::text::shortened;
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::discriminant;
 
@@ -39,6 +40,7 @@ pub(crate) fn verdicts(run: &Run<'_>, lost_polls_consume: bool) -> Vec<Verdict> 
     if logs.entries().next().is_none() {
         all.push(Verdict::Unknown("no client sent or read a message".to_owned()));
     }
+    all.extend(unreadable(run.timeline));
     all.extend(out_of_order(run.timeline, &logs));
     all.extend(committed_too_far(run.timeline, lost_polls_consume));
     all.extend(sent_backwards(run.timeline));
@@ -48,6 +50,26 @@ pub(crate) fn verdicts(run: &Run<'_>, lost_polls_consume: bool) -> Vec<Verdict> 
     }
     all.extend(skipped(run.timeline, &logs));
     ranked(all)
+}
+
+/// The other checks skip a result of the wrong shape, which may have been the one that shows a violation.
+fn unreadable(timeline: &Timeline<'_>) -> Option<Verdict> {
+    timeline.operations.iter().find_map(|operation| {
+        let (f, result) = (&*operation.call.f, &operation.ok()?.value);
+        let listed = || Some(result.as_list()?.get(1)?.as_list()?.len());
+        let (is_whole, expected) = match f {
+            "send" => (sent(operation).is_some(), "an offset"),
+            POLL | "read" => (
+                answer(operation).is_some_and(|answer| Some(answer.messages.len()) == listed()),
+                "`[from, [[offset, message], …]]`",
+            ),
+            _ => return None,
+        };
+        (!is_whole).then(|| {
+            let shown = result.to_string();
+            Verdict::Unknown(format!("`{f}` returned {}, not {expected}", shortened(&shown, 100)))
+        })
+    })
 }
 
 /// The answer to a read: where it begins, and the messages with their offsets.
@@ -335,6 +357,23 @@ mod tests {
             poll(clients, 1_200, 1, 0, &[(0, 70), (2, 71), (5, 72)]);
             poll(clients, 1_300, 2, 0, &[(0, 70), (2, 71)]);
         }));
+    }
+
+    #[test]
+    fn a_result_of_the_wrong_shape_is_no_pass() {
+        let half = Value::list([0.into(), Value::list([Value::list([0.into()])])]);
+        for (f, argument, result) in
+            [("send", 73.into(), "sent".into()), ("poll", Value::Nil, half)]
+        {
+            is_unknown(
+                &judged(&PROPERTY, |clients| {
+                    send(clients).did(1, (70, 75), (f, "k1", argument), Ok(result));
+                    poll(clients, 1_200, 1, 0, &[(0, 70), (2, 71)]);
+                    poll(clients, 1_300, 2, 0, &[(0, 70), (2, 71)]);
+                }),
+                "returned",
+            );
+        }
     }
 
     #[test]
