@@ -59,7 +59,8 @@ pub(super) async fn after_date_jump(lab: &Lab, run: Case) -> Case {
     control
 }
 
-/// The violations that do not count because they followed a jump of the date.
+/// The violations that do not count because they followed a jump of the date. Those about data are left out: a control
+/// waits for minutes, in which data may expire as well.
 fn doubted_by_date(run: &Case) -> Vec<ViolationKind> {
     let is_jump = |payload: &Payload| {
         matches!(payload, Payload::Note(Note::Diagnostic(Diagnostic::DateAdvanced { .. })))
@@ -71,7 +72,11 @@ fn doubted_by_date(run: &Case) -> Vec<ViolationKind> {
     let mut execution = run.execution.clone();
     execution.facts.entries.retain(|(_, fact)| !is_jump(fact));
     let outcomes = check(&Plan { checks, ..run.plan.clone() }, &execution, &Budget::default());
-    outcomes.iter().filter_map(|outcome| Some(outcome.violation()?.kind())).collect()
+    let violations = outcomes.iter().filter_map(|outcome| outcome.violation());
+    violations
+        .filter(|violation| violation.events.is_empty())
+        .map(|violation| violation.kind())
+        .collect()
 }
 
 fn unknown_properties(run: &Case) -> Vec<Property> {
