@@ -255,7 +255,12 @@ fn unknown_spellings_are_refused_with_their_rename() {
         (&with("'call'", "'t0'"), &[], "`--rename FIELD=call` if it is one of `t0`"),
         (&with("'call'", "'t0'"), &["t0=call"], "valid"),
         (&with("'return'", "'t1'"), &[], "unknown field `t1`"),
-        (&with("'return'", "'latency'"), &[], "no operation has a return time"),
+        (&with("'return'", "'latency'"), &[], "`get` succeeded but has no return time"),
+        (
+            &with("'return'", "'latency'").replace(",'value':1}", "}"),
+            &[],
+            "no operation has a return time",
+        ),
         (&with("'return'", "'return_ms'"), &[], "only one of `call` and `return_ms` has a unit"),
         (&with("'return':4", "'return':2"), &[], "line 2: `return` is earlier than `call`"),
         (&with("'return':4", "'status':'ok'"), &[], "`get` succeeded but has no return time"),

@@ -362,16 +362,18 @@ mod tests {
     #[test]
     fn a_result_of_the_wrong_shape_is_no_pass() {
         let half = Value::list([0.into(), Value::list([Value::list([0.into()])])]);
-        for (f, argument, result) in
-            [("send", 73.into(), "sent".into()), ("poll", Value::Nil, half)]
-        {
+        let listed = "`poll` returned [0 [[0]]], not `[from, [[offset, message], …]]`";
+        for (f, argument, result, reason) in [
+            ("send", 73.into(), "sent".into(), "`send` returned \"sent\", not an offset"),
+            ("poll", Value::Nil, half, listed),
+        ] {
             is_unknown(
                 &judged(&PROPERTY, |clients| {
                     send(clients).did(1, (70, 75), (f, "k1", argument), Ok(result));
                     poll(clients, 1_200, 1, 0, &[(0, 70), (2, 71)]);
                     poll(clients, 1_300, 2, 0, &[(0, 70), (2, 71)]);
                 }),
-                "returned",
+                reason,
             );
         }
     }
