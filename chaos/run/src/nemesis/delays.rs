@@ -18,7 +18,8 @@ impl Nemesis {
     /// The time by which all messages that ended faults have delayed have arrived.
     pub fn last_arrival(&self) -> Nanos {
         let periods = self.records.values().filter_map(|record| {
-            let delay = self.faults[record.index].fault.longest_delay()?;
+            // A turn of the tour has a record, but no planned fault.
+            let delay = self.faults.get(record.index)?.fault.longest_delay()?;
             Some(Period { from: record.applied?, to: record.ended?, delay })
         });
         last_arrival(periods.collect())

@@ -162,6 +162,16 @@ mod tests {
     }
 
     #[test]
+    fn a_turn_of_the_tour_delays_no_message() {
+        let tour = vec![(1..=3).map(NodeId).collect(), (2..=4).map(NodeId).collect()];
+        let mut nemesis = Nemesis::new(&Plan { tour, ..plan("target: raft", 1) }, no_limits);
+        for now in [1, 2] {
+            assert!(!nemesis.drill(Nanos(now), &View::default()).is_empty());
+            assert_eq!(nemesis.last_arrival(), Nanos::ZERO);
+        }
+    }
+
+    #[test]
     fn the_leader_dies_if_it_is_known_and_alive() {
         let drill = vec![NodeSpec::Leader; 2];
         let plan = Plan { drill, ..plan("target: raft", 1) };
