@@ -23,7 +23,7 @@ struct Budget {
 }
 
 /// Copying it takes about ten milliseconds.
-const USUAL: Budget = Budget { files: 200, bytes: 4 << 20 };
+const USUAL: Budget = Budget { files: 100, bytes: 2 << 20 };
 /// The budget once a program has met a limit of the overlay.
 const LARGE: Budget = Budget { files: 50_000, bytes: 512 << 20 };
 
