@@ -13,6 +13,7 @@ pub mod container;
 #[allow(clippy::disallowed_methods, reason = "an edge: it stores files and runs container engines")]
 pub mod image;
 #[allow(clippy::disallowed_methods, reason = "an edge: it runs clusters of real processes")]
+mod mounts;
 pub mod process;
 
 use chaos_backend_formats::{compose, test_output};

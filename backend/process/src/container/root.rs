@@ -8,6 +8,7 @@ use super::runtime::Start;
 use super::trees::overlay;
 use super::{NAME_SERVER, cgroup};
 use crate::antithesis::{IN_CONTAINER, LIBRARY, LIBRARY_PATH};
+use crate::mounts::{bind, mount_terminals};
 use crate::process::Ids;
 use anyhow::{Context, bail};
 use nix::fcntl::{Flock, FlockArg};
@@ -125,9 +126,7 @@ impl Builder<'_> {
         for (name, file) in [("fd", ""), ("stdin", "/0"), ("stdout", "/1"), ("stderr", "/2")] {
             symlink(format!("/proc/self/fd{file}"), format!("/dev/{name}"))?;
         }
-        fs::create_dir("/dev/pts")?;
-        let options = Some("newinstance,ptmxmode=0666,mode=0620");
-        mount(Some("devpts"), "/dev/pts", Some("devpts"), MsFlags::MS_NOSUID, options)?;
+        mount_terminals("/dev/pts".as_ref())?;
         symlink("pts/ptmx", "/dev/ptmx")?;
         fs::create_dir("/dev/mqueue")?;
         // The kernel may lack message queues.
@@ -276,19 +275,6 @@ fn tmpfs(place: impl AsRef<Path>, options: &str) -> io::Result<()> {
     fs::create_dir_all(&place)?;
     let flags = MsFlags::MS_NOSUID | MsFlags::MS_NODEV;
     Ok(mount(Some("tmpfs"), place.as_ref(), Some("tmpfs"), flags, Some(options))?)
-}
-
-/// Creates the target if it is missing.
-fn bind(source: &Path, target: &Path) -> io::Result<()> {
-    if source.is_dir() {
-        fs::create_dir_all(target)?;
-    } else if !target.exists() {
-        target.parent().map_or(Ok(()), fs::create_dir_all)?;
-        // It may be a dangling link.
-        let _ = fs::remove_file(target);
-        File::create(target)?;
-    }
-    Ok(mount(Some(source), target, NONE, MsFlags::MS_BIND | MsFlags::MS_REC, NONE)?)
 }
 
 /// Makes a mount read-only. In a user namespace its other flags must stay.

@@ -20,6 +20,7 @@ pub use hidden::{HIDDEN, Visible};
 pub(super) use layout::Layout;
 
 use crate::container::directory_like;
+use crate::mounts::{bind, mount_terminals};
 use chaos_backend_sys::isolate::{ThreadMounts, protect_kernel_settings, set_read_only};
 use chaos_plan::facts::written::Written;
 use layout::Entry;
@@ -149,11 +150,7 @@ fn show(
         Entry::Copy => project::copy_file(path, &path.metadata()?, place),
         Entry::Link(target) => symlink(target, place),
         Entry::Processes => bind(path, place),
-        Entry::Terminals => {
-            fs::create_dir(place)?;
-            let options = Some("newinstance,ptmxmode=0666,mode=0620");
-            Ok(mount(Some("devpts"), place, Some("devpts"), MsFlags::MS_NOSUID, options)?)
-        }
+        Entry::Terminals => mount_terminals(place),
     }
 }
 
@@ -164,16 +161,6 @@ fn upper(changes: &Path) -> PathBuf {
 
 fn inside(root: &Path, path: &Path) -> PathBuf {
     root.join(path.strip_prefix("/").unwrap_or(path))
-}
-
-/// Creates the mount point if it is missing.
-fn bind(source: &Path, place: &Path) -> io::Result<()> {
-    if source.is_dir() {
-        fs::create_dir_all(place)?;
-    } else if !place.exists() {
-        File::create(place)?;
-    }
-    Ok(mount(Some(source), place, NONE, MsFlags::MS_BIND | MsFlags::MS_REC, NONE)?)
 }
 
 fn at(path: &Path, error: &io::Error) -> io::Error {
