@@ -57,7 +57,7 @@ fn scripts_of_package(json: &str) -> Vec<String> {
     scripts.filter_map(|(_, script)| script.as_str().map(str::to_owned)).collect()
 }
 
-fn read(path: &Path) -> Option<String> {
+pub(super) fn read(path: &Path) -> Option<String> {
     let metadata = fs::metadata(path).ok()?;
     let is_script = metadata.is_file() && metadata.len() <= LARGEST_FILE;
     is_script.then(|| fs::read_to_string(path).ok())?
@@ -163,26 +163,12 @@ fn words(script: &str) -> Vec<Word> {
 
 /// The table `env` of Cargo's configuration. An entry is a string, or a table with a `value`.
 fn of_cargo(config: &str) -> Vec<Variable> {
-    let (mut table, mut variables) = ("", Vec::new());
-    for line in config.lines().map(str::trim) {
-        if let Some(header) = line.strip_prefix('[') {
-            table = header.split(']').next().unwrap_or_default().trim();
-        } else if let Some((key, rest)) = line.split_once('=') {
-            let path = format!("{table}.{}", key.trim()).replace('"', "");
-            let name = path.trim_start_matches('.').strip_prefix("env.");
-            let name = name.map(|name| name.trim_end_matches(".value").to_owned());
-            variables.extend(name.zip(first_string(rest)));
-        }
-    }
-    variables
-}
-
-fn first_string(toml: &str) -> Option<String> {
-    let quoted = &toml[toml.find(['"', '\''])?..];
-    match quoted.strip_prefix('\'') {
-        Some(literal) => literal.split('\'').next().map(str::to_owned),
-        None => serde_json::Deserializer::from_str(quoted).into_iter().next()?.ok(),
-    }
+    let config: toml::Table = config.parse().unwrap_or_default();
+    let entries = config.get("env").and_then(toml::Value::as_table).into_iter().flatten();
+    let variable = |(name, entry): (&String, &toml::Value)| {
+        Some((name.clone(), entry.get("value").unwrap_or(entry).as_str()?.to_owned()))
+    };
+    entries.filter_map(variable).collect()
 }
 
 #[cfg(test)]
@@ -226,7 +212,7 @@ mod tests {
 
     #[test]
     fn each_form_of_a_variable_of_cargo_is_read() {
-        let config = "env.A = '1'\n[alias]\nb = \"2\"\n[env]\n# E = \nC = { force = true, value = \"3\\\"\" } # x
+        let config = "[alias]\nb = \"2\"\n[env]\nA.value = '1'\n# E = \nC = { force = true, value = \"3\\\"\" } # x
             [env.D]\nvalue = \"4\"\nforce = true";
         assert_eq!(listed(&of_cargo(config)), ["A=1", "C=3\"", "D=4"]);
     }

@@ -9,6 +9,8 @@
 //! ```
 
 mod assignments;
+#[cfg(backend)]
+pub mod env_files;
 pub mod maelstrom;
 mod members;
 mod promises;

@@ -67,6 +67,8 @@ pub struct Exact {
     has_recorded: AtomicBool,
     /// Gets the lines that runs execute.
     pub coverage: Option<Arc<Collector>>,
+    /// The secrets of the project that no guest knows.
+    pub secrets: Vec<String>,
 }
 
 impl Exact {
@@ -103,6 +105,7 @@ impl Exact {
             breakdown,
             has_recorded: AtomicBool::new(false),
             coverage: None,
+            secrets: Vec::new(),
         }
     }
 
@@ -329,7 +332,7 @@ impl World for Exact {
         let repeat = execution.compare(&again);
         // The packets of another execution would mislead.
         if repeat == Repeat::Alike {
-            recording.add_to(&mut execution);
+            recording.add_to(&mut execution, &self.secrets);
         }
         self.with_inputs(plan, execution, repeat, opened)
     }

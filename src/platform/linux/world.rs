@@ -10,6 +10,7 @@ use super::process::{
 };
 use crate::campaign::options::{IsolationOption, WorldOptions};
 use crate::campaign::{Blame, Failure, WorldNeeds, processors};
+use crate::server::env_files;
 use crate::targets::builtin;
 use anyhow::{Context, anyhow};
 use chaos::plan::TargetPlan;
@@ -162,6 +163,7 @@ impl WorldNeeds<'_> {
         let host = Host::look(self.jobs.map(NonZeroUsize::get)).usage()?;
         let mut exact = Exact::new(kernel, host, &programs, self.run_timeout);
         exact.coverage.clone_from(&self.coverage);
+        exact.secrets = env_files::secrets();
         let exact =
             exact.with_images(&self.systems).context("cannot prepare the images").unavailable()?;
         exact.check_host(&self.systems).unavailable()?;
@@ -210,8 +212,10 @@ impl WorldNeeds<'_> {
             launcher.install().context("cannot unpack the images").unavailable()?;
         }
         let folder = folder()?;
-        let world = Processes::new(arenas, launchers, throttle, self.run_timeout);
-        Ok((world.unavailable()?, folder))
+        let mut world =
+            Processes::new(arenas, launchers, throttle, self.run_timeout).unavailable()?;
+        world.secrets = env_files::secrets();
+        Ok((world, folder))
     }
 
     fn manifests(&self, targets: &Targets) -> Vec<Manifest> {

@@ -120,6 +120,21 @@ fn no_byte_that_a_campaign_leaves_has_a_secret() {
     replay_from_pack(&project, &folder);
 }
 
+#[test(slow, needs(Kernel, Namespaces, Mounts))]
+fn a_secret_that_a_program_loads_from_dotenv_is_hidden_and_an_unread_file_is_not_packed() {
+    let script =
+        "printf '%s\\n' 'TAP version 13' 1..1 \"not ok 1 - uses $(cut -d= -f2 .e''nv)\"; exit 1";
+    for mode in ["--real-time", "--fail-fast"] {
+        let tests = with_out(Home::new());
+        tests.write(".env", "API_TOKEN = MADEUP-loaded\n");
+        tests.write(".env.production", "API_TOKEN=MADEUP-unread\n");
+        let found = chaos(&tests, &format!("test -n 1 {OUTPUTS} {mode} --"), &[script], &[]);
+        assert!(found.words().contains("uses ***"), "{found}");
+        let run = tests.campaign("out/reports").join("runs/1");
+        assert!(!contents(&run.join("verdict.json")).contains(".env.production"));
+    }
+}
+
 /// A pack has the project's own secrets, and takes those of the shell from the shell.
 fn replay_from_pack(project: &Home, run: &Path) {
     let other = with_out(Home::new());

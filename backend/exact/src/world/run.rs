@@ -218,6 +218,7 @@ impl Exact {
         let (mut execution, more) = ended
             .unwrap_or_else(|trouble| Some((Recorded::inconclusive(trouble), T::default())))?;
         self.name_hidden_path(&plan.target, &mut execution);
+        chaos_plan::facts::hide_secrets(&mut execution, plan, &self.secrets);
         Some((execution, more))
     }
 }

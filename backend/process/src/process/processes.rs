@@ -6,8 +6,8 @@ use super::pressure::Pressure;
 use super::{Arenas, Recording, Throttle};
 use chaos_backend_events::{Tasks, block_on};
 use chaos_node::Nanos;
-use chaos_plan::facts::Recorded;
 use chaos_plan::facts::notes::Note;
+use chaos_plan::facts::{Recorded, hide_secrets};
 use chaos_plan::plan::{Plan, TargetPlan};
 use chaos_run::driver::RunStatus;
 use chaos_run::world::{Batch, World, WorldKind};
@@ -31,6 +31,8 @@ pub struct Processes {
     throttle: Mutex<Throttle>,
     run_timeout: Option<Duration>,
     runtime: Runtime,
+    /// The secrets of the project that no launcher knows.
+    pub secrets: Vec<String>,
 }
 
 struct Running {
@@ -81,7 +83,7 @@ impl Processes {
     ) -> io::Result<Processes> {
         let runtime = Builder::new_current_thread().enable_all().build()?;
         let throttle = Mutex::new(throttle);
-        Ok(Processes { arenas, launchers, throttle, run_timeout, runtime })
+        Ok(Processes { arenas, launchers, throttle, run_timeout, runtime, secrets: Vec::new() })
     }
 
     fn throttle(&self) -> MutexGuard<'_, Throttle> {
@@ -143,7 +145,8 @@ impl Processes {
                     self.throttle().ended(run.execution.lag.max(stalled));
                     let (done, checked) = oneshot::channel();
                     scope.spawn(move || {
-                        run.recording.add_to(&mut run.execution);
+                        hide_secrets(&mut run.execution, &run.plan, &self.secrets);
+                        run.recording.add_to(&mut run.execution, &self.secrets);
                         batch.ended(run.number, run.plan, run.execution);
                         let _ = done.send(());
                     });

@@ -29,8 +29,9 @@ impl Recording {
         Recording { capture, ..self }
     }
 
-    /// This takes too long for the thread that drives clusters.
-    pub fn add_to(self, execution: &mut Recorded) {
+    /// This takes too long for the thread that drives clusters. It hides the `further` secrets too.
+    pub fn add_to(mut self, execution: &mut Recorded, further: &[String]) {
+        self.secrets.extend_from_slice(further);
         self.capture.add_to(execution, self.epoch, &self.secrets);
         execution.facts.written = self.written.without(&self.secrets);
     }

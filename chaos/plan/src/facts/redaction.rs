@@ -23,6 +23,9 @@ pub fn hide_secrets(recorded: &mut Recorded, plan: &Plan, secrets: &[String]) {
     if secrets.is_empty() {
         return;
     }
+    for record in &mut recorded.facts.listings {
+        record.listing.hide_secrets(secrets);
+    }
     let secrets = &Secrets::new(secrets);
     let Recorded { execution, facts } = recorded;
     let replace = |text: &mut String, patterns: &[Regex]| {

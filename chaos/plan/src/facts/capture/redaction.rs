@@ -12,6 +12,9 @@ use std::ops::Range;
 /// The longest part of a stream in which a name and its value are searched.
 const LONGEST_LINE: usize = 4096;
 
+/// A peer of a one-way connection never responds, so only the start of a turn counts as one login.
+const LONGEST_LOGIN: usize = 512;
+
 pub(in crate::facts) fn hide_known(bytes: &mut [u8], secrets: &[String]) {
     if !secrets.is_empty() {
         overwrite(bytes, Secrets::new(secrets).places(&as_text(bytes)));
@@ -27,9 +30,9 @@ pub(super) fn hide_known_in_streams(packets: &mut [Packet], secrets: &[String]) 
 
 /// Hides fields and headers with the names of secrets, and all that follows the start of a login.
 pub(super) fn hide_likely(packets: &mut [Packet]) {
-    // Only the bounds of a packet show where a login or a binary field ends. Masking could conceal the syntax of either,
+    // Only the bounds of a packet or a turn show where a login or a binary field ends. Masking could conceal the syntax of either,
     // so they are found first.
-    let logins = Vec::from_iter(packets.iter().map(|packet| login(packet.payload())));
+    let logins = logins(packets);
     let fields = Vec::from_iter(packets.iter().map(|packet| named(&as_text(packet.payload()))));
     streams::edit(packets, |stream| {
         let lines = stream.split_mut(u8::is_ascii_control);
@@ -41,6 +44,26 @@ pub(super) fn hide_likely(packets: &mut [Packet]) {
         places.extend(login.map(|start| start..usize::MAX));
         overwrite(packet.payload_mut(), places);
     }
+}
+
+/// Where each packet begins to have credentials. A login may span packets, and ends when the peer responds.
+fn logins(packets: &[Packet]) -> Vec<Option<usize>> {
+    let mut starts = Vec::from_iter(packets.iter().map(|packet| login(packet.payload())));
+    for mut turn in streams::turns(packets) {
+        turn.retain(|(_, offset)| *offset < LONGEST_LOGIN);
+        let mut bytes = Vec::new();
+        for &(index, offset) in &turn {
+            let payload = packets[index].payload();
+            bytes.resize(bytes.len().max(offset + payload.len()), b' ');
+            bytes[offset..][..payload.len()].copy_from_slice(payload);
+        }
+        let Some(start) = login(&bytes) else { continue };
+        for (index, offset) in turn {
+            let own = start.saturating_sub(offset);
+            starts[index] = Some(starts[index].map_or(own, |other| other.min(own)));
+        }
+    }
+    starts
 }
 
 /// Each word of a text, between the text before it and the text after it.
@@ -84,7 +107,7 @@ fn named(text: &str) -> Vec<Range<usize>> {
     found
 }
 
-/// Where the credentials of a login begin in a packet.
+/// Where the credentials of a login begin.
 fn login(payload: &[u8]) -> Option<usize> {
     // PostgreSQL's PasswordMessage and SASL responses
     if let [b'p', 0, 0, _, _, ..] = payload {

@@ -43,6 +43,32 @@ pub(super) fn edit(packets: &mut [Packet], change: impl Fn(&mut [u8])) {
     }
 }
 
+/// The packets that one side of a connection sent before the other sent anything, each with its offset in that turn.
+pub(super) fn turns(packets: &[Packet]) -> Vec<Vec<(usize, usize)>> {
+    // For each connection, the sender of its last turn, and the sequence numbers and packets of that turn.
+    let (mut open, mut turns) = (BTreeMap::new(), Vec::new());
+    for (index, packet) in packets.iter().enumerate().filter(|(_, own)| !own.payload().is_empty()) {
+        let Some([a, b, c, d, sequence @ ..]) = Transport::of(&packet.bytes).position else {
+            continue;
+        };
+        let (sender, receiver) = ((packet.from, [a, b]), (packet.to, [c, d]));
+        let connection = (sender.min(receiver), sender.max(receiver));
+        let (last_sender, turn) = open.entry(connection).or_insert((sender, Vec::new()));
+        if std::mem::replace(last_sender, sender) != sender {
+            turns.push(std::mem::take(turn));
+        }
+        turn.push((u32::from_be_bytes(sequence), index));
+    }
+    turns.extend(open.into_values().map(|(_, turn)| turn));
+    let with_offsets = |turn: Vec<(u32, usize)>| {
+        let sequences = turn.iter().map(|(sequence, _)| *sequence);
+        let start = sequences.min_by_key(|own| own.wrapping_sub(turn[0].0).cast_signed());
+        let offset = |sequence: u32| sequence.wrapping_sub(start.unwrap_or_default()) as usize;
+        turn.iter().map(|&(sequence, packet)| (packet, offset(sequence))).collect()
+    };
+    turns.into_iter().map(with_offsets).collect()
+}
+
 /// Returns the segments after the first gap.
 fn edit_first_stream<'a>(
     packets: &mut [Packet],

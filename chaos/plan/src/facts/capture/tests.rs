@@ -91,6 +91,23 @@ fn a_part_of_a_secret_is_overwritten_beside_a_gap_and_in_a_forged_segment() {
 }
 
 #[test]
+fn a_login_is_hidden_across_packets_until_the_peer_responds() {
+    for login in [&b"*2\r\n$4\r\nAUTH\r\n$2\r\nXX\r\n"[..], b"p\0\0\0\x07XX\0"] {
+        for cut in 1..login.len() {
+            let response = Packet { from: NodeId(2), to: NodeId(1), ..segment_at(0, b"+OK") };
+            let capture = saved([
+                segment_at(0, &login[..cut]),
+                segment_at(cut as u32, &login[cut..]),
+                response,
+                segment_at(login.len() as u32, b" GET k"),
+            ]);
+            assert!(capture.packets.iter().all(|own| !own.payload().contains(&b'X')), "{cut}");
+            assert_eq!(capture.packets[3].payload(), b" GET k");
+        }
+    }
+}
+
+#[test]
 fn a_token_stays_only_if_it_is_a_counter() {
     for (data, stays) in [
         ("TOKEN 17 from n2\n", true),

@@ -162,10 +162,7 @@ pub fn finish(
     }
     let secrets = cluster.context.launcher.secrets(&cluster.context.site);
     for node in (1..=plan.nodes).map(NodeId).filter(|_| !plan.target.is_test()) {
-        for mut record in cluster.nodes[node].disk.take_listings(node, end) {
-            record.listing.hide_secrets(&secrets);
-            execution.facts.listings.push(record);
-        }
+        execution.facts.listings.extend(cluster.nodes[node].disk.take_listings(node, end));
     }
     chaos_plan::facts::hide_secrets(&mut execution, plan, &secrets);
     for (node, times) in (1..).map(NodeId).zip(log_times) {

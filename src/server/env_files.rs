@@ -1,0 +1,50 @@
+//! Finds the secrets in the `.env` files of the working directory, which libraries such as dotenv load without a command
+//! that names them.
+//!
+//! The host reads these files and hides their secrets after a run. A guest must not open them, because its pack would then
+//! include them.
+
+#![allow(clippy::disallowed_methods, reason = "the values are in the user's files")]
+
+use super::assignments::read;
+use chaos::known_secrets::KnownSecrets;
+use std::fs;
+
+/// The values of their variables that have sensitive names, and the passwords in their URLs.
+pub fn secrets() -> Vec<String> {
+    let mut known = KnownSecrets::default();
+    for entry in fs::read_dir(".").into_iter().flatten().flatten() {
+        let name = entry.file_name();
+        if name == ".env" || name.as_encoded_bytes().starts_with(b".env.") {
+            for (name, value) in variables(&read(&entry.path()).unwrap_or_default()) {
+                known.add_named(name, value);
+            }
+        }
+    }
+    known.into_texts()
+}
+
+/// The libraries disagree about escapes and interpolation, but eight characters of a value suffice to hide it.
+fn variables(text: &str) -> impl Iterator<Item = (&str, &str)> {
+    text.lines().filter_map(|line| {
+        let (name, value) = line.split_once('=')?;
+        let (name, value) = (name.split_whitespace().next_back()?, value.trim());
+        let value = match value.chars().next()? {
+            quote @ ('"' | '\'' | '`') => {
+                value[1..].rsplit_once(quote).map_or(&value[1..], |(text, _)| text)
+            }
+            _ => value.split(" #").next()?.trim_end(),
+        };
+        Some((name.trim_start_matches('\u{feff}'), value))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn each_form_of_a_line_is_read() {
+        let text = "\u{feff}A=1\r\nexport B = \"2 #3\" # x\n# text\nC=4=5 # x\nD=\nE='6";
+        let found = Vec::from_iter(super::variables(text));
+        assert_eq!(found, [("A", "1"), ("B", "2 #3"), ("C", "4=5"), ("E", "6")]);
+    }
+}
