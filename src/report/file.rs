@@ -40,6 +40,11 @@ pub enum FolderError {
         .line.map(|line| format!(", and line {line} is damaged")).unwrap_or_default()
     )]
     RunsLost { path: PathBuf, line: Option<usize>, found: u64, stated: u64, noun: &'static str },
+    #[error(
+        "{}: line {line} is damaged, and its run may have been violated. Restore the file, or run a new campaign",
+        .path.display()
+    )]
+    RunDamaged { path: PathBuf, line: usize },
 }
 
 impl FolderError {

@@ -278,11 +278,16 @@ impl Journal {
     /// the run is deterministic and the program is the same, as that of an interrupted campaign must be anyway.
     ///
     /// # Errors
-    /// If any other campaign has lost a violated run.
+    /// If any other campaign has lost a violated run, or was killed and has a damaged line that may be one.
     pub fn require_violations(&self) -> Result<(), FolderError> {
         let is_repeatable = !self.ended && WorldKind::named(&self.start.world).is_deterministic();
-        if is_repeatable || self.stated.invalid == 0 {
+        if is_repeatable {
             return Ok(());
+        } else if self.stated.runs() == 0 {
+            let damaged = self.lines().map_err(refused(&self.path))?.position(|run| run.is_none());
+            let error =
+                |index| FolderError::RunDamaged { path: self.path.clone(), line: index + 1 };
+            return damaged.map(error).map_or(Ok(()), Err);
         }
         self.require(self.stated.invalid, "violated runs", |run| run.status == Status::Invalid)
     }
@@ -469,6 +474,27 @@ mod tests {
             drop(sink);
             let (journal, _) = Journal::open(folder.path()).unwrap();
             assert_eq!(journal.require_violations().is_ok(), is_resumed, "{world}, {interrupted}");
+        }
+    }
+
+    #[test]
+    fn a_damaged_line_of_a_killed_campaign_is_repeated_only_if_it_is_deterministic() {
+        for (world, is_resumed) in [("exact", true), ("processes", false)] {
+            let folder = tempfile::tempdir().unwrap();
+            let mut end = sample::campaign();
+            (end.start.out, end.start.world) = (folder.path().to_owned(), world.to_owned());
+            let mut sink = RunsFile::new();
+            sink.event(&CampaignEvent::Started(Box::new(end.start.clone()))).unwrap();
+            for run in sample::runs(&end) {
+                sink.event(&CampaignEvent::RunEnded(Box::new(run))).unwrap();
+            }
+            drop(sink);
+            let is_accepted =
+                || Journal::open(folder.path()).unwrap().0.require_violations().is_ok();
+            assert!(is_accepted());
+            let path = folder.path().join("runs.jsonl");
+            fs::write(&path, fs::read_to_string(&path).unwrap().replacen('{', "?", 1)).unwrap();
+            assert_eq!(is_accepted(), is_resumed, "{world}");
         }
     }
 
