@@ -14,6 +14,7 @@ use super::exit::{Blame, ExitCode, Failure};
 use super::say::{complain, say};
 use crate::allocator::when_exhausted;
 use crate::report::folder::read_plan;
+use crate::report::stored::is_run;
 use anyhow::{Context, anyhow};
 use chaos::plan::{NO_MODEL, Plan};
 use chaos_checker::history::{Events, Renames, read_renamed};
@@ -131,7 +132,11 @@ fn one(path: &Path, options: &Options) -> Result<ExitCode, Failure> {
         {
             return Ok(code);
         }
-        by_model(path, plan.as_ref(), options, start)?
+        let mut answers = by_model(path, plan.as_ref(), options, start)?;
+        if is_run(path) && answers.iter().all(|(code, _)| *code == ExitCode::Valid) {
+            answers.extend(saved_run::lost_violation(path, options)?);
+        }
+        answers
     };
     answers.iter().try_for_each(|(_, text)| say(text))?;
     if let Some(drawing) = &options.drawing {

@@ -102,8 +102,8 @@ const HISTORIES: &[(&str, &str, i32, &str)] = &[
     (
         "sessions without times",
         "w(1,10,0,1)\nw(1,11,0,2)\nr(1,10,0,3)\n",
-        0,
-        "the order of each session was not checked",
+        1,
+        "NOT session-serializable (",
     ),
     (
         "an order that a third transaction forces",

@@ -54,6 +54,27 @@ pub(super) fn check(
     Ok(answers)
 }
 
+/// Another model may pass a history that has violated the run's own, but not one that no longer shows that violation.
+pub(super) fn lost_violation(folder: &Path, options: &Options) -> Result<Option<Answer>, Failure> {
+    let saved = read_without_messages(folder).usage()?;
+    let violated = saved.outcomes.iter().filter_map(Outcome::violation);
+    let checks = violated.map(|violation| violation.property).filter(|own| reads_history(*own));
+    let (plan, start) = (Plan { checks: checks.collect(), ..saved.plan }, Instant::now());
+    let expired = || start.elapsed() > options.limit;
+    let outcomes = chaos::check::check(&plan, &saved.execution, &budget(&expired));
+    let lost = outcomes.iter().find(|outcome| matches!(outcome.verdict, Verdict::Valid));
+    Ok(lost.map(|outcome| unconfirmed(folder, outcome.property)))
+}
+
+fn unconfirmed(path: &Path, property: Property) -> Answer {
+    let why = match reads_history(property) {
+        true => "but its files do not show that: they are damaged, or the check has changed",
+        false => "which only `chaos replay` checks",
+    };
+    let text = format!("{}: unknown: the run violated `{property}`, {why}\n", path.display());
+    (ExitCode::Unknown, text)
+}
+
 /// Names the properties that need more than the history. The programs of invariants are not executed, because the folder
 /// may come from elsewhere. A violation of the run that no check has confirmed leaves the result unknown.
 fn left_out(path: &Path, saved: &SavedRun, has_violation: bool) -> Vec<Answer> {
@@ -61,15 +82,7 @@ fn left_out(path: &Path, saved: &SavedRun, has_violation: bool) -> Vec<Answer> {
     for Outcome { property, verdict, .. } in &saved.outcomes {
         let is_violated = matches!(verdict, Verdict::Invalid(_));
         if is_violated && !has_violation {
-            let why = match reads_history(*property) {
-                true => {
-                    "but its files do not show that: they are damaged, or the check has changed"
-                }
-                false => "which only `chaos replay` checks",
-            };
-            let text =
-                format!("{}: unknown: the run violated `{property}`, {why}\n", path.display());
-            answers.push((ExitCode::Unknown, text));
+            answers.push(unconfirmed(path, *property));
         } else if !reads_history(*property) {
             names.push(format!(
                 "`{property}`{}",

@@ -96,9 +96,6 @@ impl Subject {
                             kept_in_sessions(*level, kept.with_context(place).usage()?, drawing)
                         }
                     };
-                    if answer.0 == ExitCode::Valid && !history.has_real_time() && matches!(level, Wanted::Isolation(_)) {
-                        answer.1 += "  note: the order of each session was not checked: add `--consistency session-serializable`\n";
-                    }
                     if is_blind && answer.0 == ExitCode::Valid {
                         answer.1 += "  note: no transaction read a value, so this tests little\n";
                     }
@@ -158,7 +155,8 @@ pub(super) enum Wanted {
 }
 
 /// The levels that the command line names, or else the one that the run was checked for. Transactions must be
-/// strictly serializable if nothing else is said: that is what linearizable means for them.
+/// strictly serializable if nothing else is said: that is what linearizable means for them. Without real time, the order of
+/// each client is all that remains of it.
 pub(super) fn levels(
     promises: &[Promise],
     plan: Option<&Plan>,
@@ -179,7 +177,11 @@ pub(super) fn levels(
             Err(anyhow!("--consistency: transactions have no level {}", level.name())).usage()
         }
     };
-    promises.iter().map(level).collect()
+    let mut levels = promises.iter().map(level).collect::<Result<Vec<_>, _>>()?;
+    if promises.contains(&Promise::Linearizable) && planned.is_none() && !history.has_real_time() {
+        levels.push(Wanted::Sessions(SessionLevel::Serializable));
+    }
+    Ok(levels)
 }
 
 impl fmt::Display for Subject {

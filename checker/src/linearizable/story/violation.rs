@@ -144,13 +144,13 @@ impl fmt::Display for Violation {
         writeln!(f, "{}", self.sentence)?;
         match &self.needed {
             Some(needed) if self.states.is_empty() => {
-                writeln!(f, "  its result requires the state {needed}")?;
+                writeln!(f, "  its result requires the state to be {needed}")?;
             }
             Some(needed) => {
                 let possible = Possible(&self.states);
                 writeln!(
                     f,
-                    "  its result requires the state {needed}, but the state was {possible}"
+                    "  its result requires the state to be {needed}, but it was {possible}"
                 )?;
             }
             None => {}
