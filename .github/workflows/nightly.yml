@@ -64,6 +64,7 @@ jobs:
       - uses: actions/checkout@v5
       # Compares the checker with the definition of linearizability on many random histories of each model.
       - run: CHAOS_TEST_FACTOR=10 cargo test --locked --release -p chaos-checker --test main
+      - run: CHAOS_TEST_FACTOR=10 cargo test --locked --test cli ties
   api:
     runs-on: ubuntu-24.04
     steps:

@@ -32,6 +32,8 @@ pub use config::changes::{Changes, Inputs};
 pub use config::options::{CampaignOptions, quoted};
 pub use config::regressions::keep as keep_regression;
 pub use config::replay_command::ReplayCommand;
+#[cfg(backend)]
+pub use config::test_mode;
 pub use config::verifying::with_present_target;
 pub use config::{machine, options, origin, shipped, workloads};
 pub use failure::{Blame, Failure};

@@ -221,7 +221,7 @@ pub(super) struct ReplayArgs {
     /// A run's folder, its plan.json, a pack, or a workload file
     ///
     /// A saved run is repeated where it ran before: in the simulator, in real time or as an exact run. A plan or
-    /// workload runs in real time unless --sim or --exact is given.
+    /// workload runs in real time unless --sim or --exact is given, or the workload has `test`.
     #[arg(value_name = "RUN")]
     pub(super) what: PathBuf,
     /// Seed, for a workload file
@@ -403,7 +403,7 @@ pub(super) struct ShrinkArgs {
     /// A run's folder, its plan.json, or a workload file
     ///
     /// A saved run is repeated where it ran before: in the simulator, in real time or as an exact run. A plan or
-    /// workload runs in real time unless --sim or --exact is given.
+    /// workload runs in real time unless --sim or --exact is given, or the workload has `test`.
     #[arg(value_name = "RUN")]
     pub(super) what: PathBuf,
     /// Seed, for a workload file

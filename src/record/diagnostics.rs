@@ -114,6 +114,7 @@ fn needs_campaign(diagnostic: &Diagnostic) -> bool {
     matches!(
         diagnostic,
         Diagnostic::FewSuccesses { .. }
+            | Diagnostic::FaultNeverInjected { .. }
             | Diagnostic::AcceptedNotSeen { .. }
             | Diagnostic::Masked { .. }
             | Diagnostic::TestsMasked
@@ -222,9 +223,10 @@ fn of_totals(workload: &WorkloadStart, part: &Part, runs: &Runs) -> Vec<Diagnost
             for (kind, count) in &part.injections {
                 // Generated scripts take most runs, and leave out the faults that wait for an event.
                 let had_its_chance = count.due >= MISSES / 2 || part.tally.runs() >= MISSES;
-                if count.injected == 0 && had_its_chance {
+                let has_failed = count.failed > 0;
+                if count.injected == 0 && (had_its_chance || has_failed) {
                     let (kind, attempts) = (kind.clone(), count.due);
-                    all.push(Diagnostic::FaultNeverInjected { kind, attempts });
+                    all.push(Diagnostic::FaultNeverInjected { kind, attempts, has_failed });
                 }
             }
             all.extend(

@@ -127,16 +127,19 @@ impl CampaignEnd {
             if *changed && now == Recurrence::Passes {
                 later.push((&saved.workload, Diagnostic::RegressionChanged { seed: saved.seed }));
             } else if let Some(verification) = self.verification(saved)
-                && (verification.missing.is_some()
-                    || verification.unfinished
-                    || !verification.ineffective_faults.is_empty())
+                && let is_untested =
+                    (verification.missing.is_some() || !verification.ineffective_faults.is_empty())
+                && (is_untested || verification.unfinished)
                 && let Some(reason) = verification.doubt()
             {
                 let failure = saved
                     .finding
                     .as_ref()
                     .map_or(saved.kind.to_string(), |finding| finding.id.to_string());
-                later.push((&saved.workload, Diagnostic::FixUnverified { failure, reason }));
+                later.push((
+                    &saved.workload,
+                    Diagnostic::FixUnverified { failure, reason, is_untested },
+                ));
             }
         }
         diagnostics::all(&self.start, &self.runs, later)

@@ -363,12 +363,16 @@ pub struct FaultCounts {
 pub struct Injections {
     pub due: u64,
     pub injected: u64,
+    /// The commands that ran, and did not exit with 0.
+    #[serde(default)]
+    pub failed: u64,
 }
 
 impl Injections {
     pub fn add(&mut self, other: Injections) {
         self.due += other.due;
         self.injected += other.injected;
+        self.failed += other.failed;
     }
 }
 

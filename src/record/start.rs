@@ -95,7 +95,9 @@ impl CampaignStart {
             Severity::Warning if concerned.all(|it| it.allowed_warnings.contains(code.name)) => {
                 Severity::Note
             }
-            Severity::Warning if self.deny_warnings => Severity::Unknown,
+            Severity::Warning if self.deny_warnings || diagnostic.is_denied_by_default() => {
+                Severity::Unknown
+            }
             severity => severity,
         }
     }

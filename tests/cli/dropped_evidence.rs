@@ -173,7 +173,36 @@ fn a_violation_that_the_history_does_not_show_is_unknown_to_check() {
         "run/history.jsonl",
         &history[..=first_success + history[first_success..].find('\n').unwrap()],
     );
-    says(&chaos(&home, "check run").code(2), "but its files do not show that");
+    for line in ["check run", "check run --consistency sequential"] {
+        says(&chaos(&home, line).code(2), "but its files do not show that");
+    }
+}
+
+#[test(slow, needs(Kernel, Program("busybox")))]
+fn a_random_command_that_never_succeeds_is_unknown_unless_that_is_allowed() {
+    for (command, keys, code) in
+        [("true", "", 0), ("false", "", 2), ("false", "allow_warnings: [fault-never-injected]", 0)]
+    {
+        let home = Home::with(&format!(
+            "target: {{ run: busybox httpd -f -p 80, port: 80, tests: echo up > up; busybox wget -q -O- localhost/up }}
+nodes: 1
+swarm: false
+faults: [kill: {{}}, command: {{ run: '{command}' }}]
+{keys}"
+        ));
+        let ended = chaos(&home, "run w.yaml --exact -n 2 --seed 1").code(code);
+        assert_eq!(ended.words().contains("never succeeded"), command == "false", "{ended}");
+    }
+}
+
+#[test(slow, needs(Kernel))]
+fn a_saved_failure_whose_test_is_gone_is_unknown() {
+    let home = Home::with("target: { test: { run: . ./suite } }");
+    for (result, code) in [("not ok 1 - a; exit 1", 1), ("ok 1 - b", 2), ("ok 1 - a", 0)] {
+        home.write("suite", &format!("echo TAP version 13; echo 1..1; echo {result}"));
+        let ended = chaos(&home, "run w.yaml -n 1 --seed 1 --keep-regressions").code(code);
+        assert_eq!(ended.words().contains("[fix-unverified]"), code == 2, "{ended}");
+    }
 }
 
 #[test(needs(Mounts))]

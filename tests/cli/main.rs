@@ -45,6 +45,7 @@ mod isolation;
 #[cfg(backend)]
 mod jepsen;
 mod kernel_source;
+mod lagging_reads;
 mod leaves_nothing;
 mod logs;
 mod machine;
@@ -78,6 +79,7 @@ mod skips;
 mod stories;
 mod systems;
 mod test_command;
+mod ties;
 mod time;
 mod traffic;
 mod transactions;

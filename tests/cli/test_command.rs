@@ -350,6 +350,17 @@ fn a_workload_with_a_test_gets_exact_runs() {
     let home = Home::with("target: { test: { run: 'false' } }");
     let ended = home.uncached("run w.yaml --no-shrink", &[]).code(1);
     assert!(ended.replay().ends_with(" --exact"), "{ended}");
+    let ended = home.uncached("replay w.yaml --seed 1", &[]).code(1);
+    assert!(ended.replay().ends_with(" --exact"), "{ended}");
+}
+
+#[test(needs(Namespaces))]
+fn a_workload_with_a_test_gets_the_reporters_unless_it_turns_them_off() {
+    for (variables, code) in [("{}", 0), ("{ CHAOS_TEST_REPORTERS: '0' }", 1)] {
+        let test = format!("{{ run: printenv NODE_OPTIONS, variables: {variables} }}");
+        let home = Home::with(&format!("target: {{ test: {test} }}"));
+        home.chaos(&["run", "w.yaml", "--real-time", "-n", "1"]).code(code);
+    }
 }
 
 #[test(needs(Namespaces))]

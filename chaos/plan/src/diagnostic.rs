@@ -287,9 +287,9 @@ diagnostics! {
     => ("a process of the last leader has exited, so the cluster may have had no leader in the end"),
     fix: "Let its supervisor print a line that matches `steps_down` when the leader exits, or add `status`";
 
-    /// A fault was never injected, because its `when` event never occurred, it had no victim, or its command failed.
-    Warning "fault-never-injected" FaultNeverInjected { kind: String, attempts: u64 }
-    => ("`{kind}` was due {attempts} times, but was never injected"),
+    /// A fault was never injected, because its `when` event never occurred, it had no victim, or its command failed. A failed command makes the campaign unknown, unless this warning is allowed.
+    Warning "fault-never-injected" FaultNeverInjected { kind: String, attempts: u64, #[serde(default)] has_failed: bool }
+    => ("`{kind}` was due {}, but {}", count(*attempts, "time"), if *has_failed { "never succeeded" } else { "was never injected" }),
     fix: "Check its `victims`, and remove a `when` whose event the nodes do not report. A `command` must exit with 0";
 
     /// No run required a bare majority of your replicas to serve after the faults.
@@ -432,9 +432,9 @@ diagnostics! {
     => ("the accepted `{id}` says too little to be told from other crashes"),
     fix: "Let the program print its error or a stack trace, for Rust with `RUST_BACKTRACE=1`, and accept the new id";
 
-    /// A failure in `regressions.jsonl` did not recur, but its test or operations never succeeded, its faults had no effect, or `--budget` expired.
-    Warning "fix-unverified" FixUnverified { failure: String, reason: String }
-    => ("the fix of `{failure}` is not verified: {reason}"),
+    /// A failure in `regressions.jsonl` did not recur, but its test or operations never succeeded, its faults had no effect, or `--budget` expired. All but the last make the campaign unknown, unless this warning is allowed.
+    Warning "fix-unverified" FixUnverified { failure: String, reason: String, #[serde(default)] is_untested: bool }
+    => ("the fix of `{failure}` is not {}: {reason}", if *is_untested { "tested" } else { "verified" }),
     fix: "Restore what is missing (that test, operation or fault), or raise `--budget`. \
           If the failure no longer applies, delete it from regressions.jsonl";
 
@@ -660,6 +660,15 @@ diagnostics! {
 }
 
 impl Diagnostic {
+    /// Whether it is a warning about a test that did not happen. It counts as with `--deny-warnings`.
+    pub fn is_denied_by_default(&self) -> bool {
+        matches!(
+            self,
+            Diagnostic::FaultNeverInjected { has_failed: true, .. }
+                | Diagnostic::FixUnverified { is_untested: true, .. }
+        )
+    }
+
     /// Whether it says that a run lacks some evidence. One valid run that has the evidence makes up for that.
     pub fn needs_every_run(&self) -> bool {
         matches!(

@@ -217,7 +217,7 @@ fn outage(Case { plan, execution, .. }: &Case) -> Option<(Nanos, Nanos)> {
     }
     if plan.checks.contains(&Property::AVAILABILITY)
         && let Verdict::Invalid(late) =
-            with_run(plan, execution, |run| availability::with_writes(run))
+            with_run(plan, execution, |run| availability::with_writes(plan, run))
     {
         return Some((late.time?, plan.recovery));
     }

@@ -2,13 +2,15 @@
 //!
 //! In real time nothing is varied, so a pass says little. Tests therefore get exact runs if the machine has the kernel.
 
-use super::options::{CampaignOptions, IsolationOption};
+use super::options::{CampaignOptions, IsolationOption, WorldOptions};
 use crate::campaign::{Blame, Failure};
 use crate::platform;
 use anyhow::anyhow;
 use chaos::diagnostic::Diagnostic;
 use chaos::workload::Workload;
 use chaos::world::WorldKind;
+#[cfg(backend)]
+use {super::workloads::from_file, chaos::targets::Targets, std::path::Path};
 
 /// A campaign has one mode, so other targets keep the tests beside them in real time. Only exact runs of a test can be shrunk.
 pub fn choose(options: &mut CampaignOptions, workloads: &[Workload]) {
@@ -18,6 +20,15 @@ pub fn choose(options: &mut CampaignOptions, workloads: &[Workload]) {
         options.world.exact = !asks_for_real_time(options) && platform::kernel_file().is_some();
         // A regression needs the measurement that follows shrinking.
         options.no_shrink |= !options.world.exact && !options.keep_regressions;
+    }
+}
+
+/// The same for `chaos replay` and `chaos shrink`, if they name a workload. They report an error in it later.
+#[cfg(backend)]
+pub fn choose_for_file(world: &mut WorldOptions, file: &Path, targets: &Targets) {
+    let is_test = || from_file(file, targets).is_ok_and(|workload| workload.target.is_test());
+    if world.kind() == WorldKind::Processes && !needs_real_time(world) && is_test() {
+        world.exact = platform::kernel_file().is_some();
     }
 }
 
@@ -40,8 +51,9 @@ pub fn diagnose(options: &CampaignOptions, workloads: &mut [Workload]) -> Result
 }
 
 fn asks_for_real_time(CampaignOptions { real_time, world, .. }: &CampaignOptions) -> bool {
-    *real_time
-        || world.write_through
-        || world.isolation != IsolationOption::Auto
-        || world.data_dir.is_some()
+    *real_time || needs_real_time(world)
+}
+
+fn needs_real_time(world: &WorldOptions) -> bool {
+    world.write_through || world.isolation != IsolationOption::Auto || world.data_dir.is_some()
 }

@@ -64,7 +64,9 @@ pub fn not_injected(faults: &[FaultRecord]) -> Option<String> {
 pub fn injections(faults: &[FaultRecord]) -> BTreeMap<String, Injections> {
     let mut kinds = BTreeMap::<String, Injections>::new();
     for fault in faults.iter().filter(|fault| !is_left_out(fault)) {
-        let one = Injections { due: 1, injected: was_injected(fault).into() };
+        let injected = was_injected(fault);
+        let failed = fault.applied.is_some() && !injected;
+        let one = Injections { due: 1, injected: injected.into(), failed: failed.into() };
         kinds.entry(fault.kind.clone()).or_default().add(one);
     }
     kinds

@@ -16,7 +16,7 @@ use super::args::Command;
 use super::exit::{ExitCode, Failure};
 use super::say::complain;
 use super::{init, mutants, shrink};
-use crate::campaign::origin;
+use crate::campaign::{origin, test_mode};
 use crate::platform::{container, containers, exact};
 use chaos::targets::Targets;
 use std::process;
@@ -54,12 +54,14 @@ pub(super) fn command(command: Command, targets: &Targets) -> Result<ExitCode, F
             let named = args.what.clone();
             pack::unpack_for(&mut args)?;
             args.world.follow(&args.what);
+            test_mode::choose_for_file(&mut args.world, &args.what, targets);
             saved_build::hand_over(&args, &named, targets)?;
             origin::enter(&mut args.what, &mut args.out)?;
             replay::replay(args, targets)
         }
         Command::Shrink(mut args) => {
             args.world.follow(&args.what);
+            test_mode::choose_for_file(&mut args.world, &args.what, targets);
             origin::enter(&mut args.what, &mut args.out)?;
             replay::restore_environment(&args.what, &args.world);
             let mut plan = shrink::plan(&args, targets)?;

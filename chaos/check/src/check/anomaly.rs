@@ -86,10 +86,7 @@ pub(crate) fn proofs<'a>(
     let keys = by_key(model, &operations);
     let examined =
         operations.iter().filter(|it| is_whole_read(it) && ended(it) >= seen).take(READS);
-    let is_final =
-        |read: &Operation<'_>| execution.phases.healed.is_some_and(|it| read.call.time.0 >= it.0);
-    let last: Vec<_> =
-        keys.values().filter_map(|key| key.reads.last().copied()).filter(is_final).collect();
+    let last = final_reads(&keys, execution);
     let mut proofs = Proofs::new();
     for read in examined.chain(&last) {
         let key = &keys[&read.key()];
@@ -105,12 +102,29 @@ pub(crate) fn proofs<'a>(
     }
     // Where reads can be stale, a write is only lost if no node has it.
     let witnesses = if proofs.contains_key(&Anomaly::StaleRead) { serving } else { 1 };
-    let loss =
-        last.iter().filter_map(|read| keys[&read.key()].loss(read, witnesses.into(), execution));
-    if let Some(read) = loss.min_by_key(ended) {
+    let absences = last.iter().filter_map(|read| keys[&read.key()].absence(read, execution));
+    let losses =
+        absences.filter(|absence| absence.has_settled && absence.nodes >= witnesses.into());
+    if let Some(read) = losses.map(|absence| absence.first_read).min_by_key(ended) {
         proofs.entry(Anomaly::LostWrite).or_insert(read);
     }
     proofs
+}
+
+/// The first read from which on all reads of its key, including the final one, lack an acknowledged write. That write is
+/// lost, unless the reads only lag.
+pub(crate) fn possible_loss<'a>(model: &str, execution: &'a Execution) -> Option<Operation<'a>> {
+    let keys = by_key(model, &Timeline::of(execution).operations);
+    let last = final_reads(&keys, execution);
+    let absences = last.iter().filter_map(|read| keys[&read.key()].absence(read, execution));
+    absences.map(|absence| absence.first_read).min_by_key(ended)
+}
+
+/// The last read of each key, if it followed the faults.
+fn final_reads<'a>(keys: &BTreeMap<Value, Key<'a>>, execution: &Execution) -> Vec<Operation<'a>> {
+    let is_final =
+        |read: &Operation<'_>| execution.phases.healed.is_some_and(|it| read.call.time.0 >= it.0);
+    keys.values().filter_map(|key| key.reads.last().copied()).filter(is_final).collect()
 }
 
 /// The anomaly of the read that ended at this time. Where losses are allowed, no other read proves anything.
@@ -224,6 +238,15 @@ fn is_additive(write: &Operation<'_>) -> bool {
     ["add", "append"].contains(&&*write.call.f)
 }
 
+/// The last reads of a key, which all lack an acknowledged write.
+struct Absence<'a> {
+    first_read: Operation<'a>,
+    /// The number of nodes that served those reads.
+    nodes: usize,
+    /// Whether the write had the time to reach the node of the final read.
+    has_settled: bool,
+}
+
 /// The operations on one key, in the order of their calls.
 #[derive(Default)]
 struct Key<'a> {
@@ -331,13 +354,7 @@ impl<'a> Key<'a> {
         self.writes.iter().filter(overlaps).count() == 1
     }
 
-    /// The read from which on all reads lack a write, if they came from so many nodes.
-    fn loss(
-        &self,
-        last: &Operation<'a>,
-        witnesses: usize,
-        execution: &Execution,
-    ) -> Option<Operation<'a>> {
+    fn absence(&self, last: &Operation<'a>, execution: &Execution) -> Option<Absence<'a>> {
         let lacks = |read: &&Operation<'_>| self.missed(read).is_some();
         let mut lacking: Vec<_> = self.reads.iter().rev().take(READS).take_while(lacks).collect();
         // An earlier read may lack another write, which a later read has. `READS` bounds these pairs.
@@ -355,7 +372,7 @@ impl<'a> Key<'a> {
         let write = self.missed(&first)?;
         let has_settled = ended(write) + SETTLED <= Nanos(last.call.time.0)
             || has_restarted(execution, write, last);
-        (nodes.len() >= witnesses && has_settled).then_some(first)
+        Some(Absence { first_read: first, nodes: nodes.len(), has_settled })
     }
 
     /// The first read of a text that the writes cannot have produced. With appends only the last reads are examined.

@@ -78,7 +78,7 @@ const GENERAL: &[Check] = &[
         .by(availability::of_plan),
     Check::new(&leadership::PROPERTY, Measure::ElectionsWithFailover)
         .within(TimeLimit::Leadership)
-        .by(|plan, run| leadership::check(run, plan.failover_limit())),
+        .by(|plan, run| leadership::of_plan(plan, run, plan.failover_limit())),
     Check::new(&one_leader::PROPERTY, Measure::Claims)
         .is(&[Trait::ForbidsOverlap])
         .within(TimeLimit::Overlap)

@@ -126,8 +126,8 @@ fn tolerated(plan: &Plan, run: &RecordedRun<'_>) -> Vec<Diagnostic> {
         && let Some(limit) = plan.failover()
     {
         let is_late = |verdict| matches!(verdict, Verdict::Invalid(_));
-        if (checks(Property::AVAILABILITY) && is_late(availability::with_writes(run)))
-            || (checks(Property::LEADERSHIP) && is_late(leadership::check(run, None)))
+        if (checks(Property::AVAILABILITY) && is_late(availability::with_writes(plan, run)))
+            || (checks(Property::LEADERSHIP) && is_late(leadership::of_plan(plan, run, None)))
         {
             all.push(Diagnostic::LateFailover { limit });
         }

@@ -36,7 +36,7 @@ pub use reactions::absent;
 pub use reactions::{Reactions, missed_reaction};
 pub use recoveries::{overtime_to_show, recoveries};
 pub use requirement::Requirement;
-pub use so_far::{final_violation, is_final, lacks_writes};
+pub use so_far::{final_violation, is_final, lacks_writes, may_lag};
 
 use crate::properties::{assertions, consistency, linearizable};
 use chaos_checker::transactions::Level;
@@ -194,6 +194,26 @@ pub(crate) fn has_several_flaws(property: Property) -> bool {
 
 /// One violation of each flaw, the worst first. The result is empty for a property that reports only its first.
 pub(crate) fn each_flaw(property: Property, plan: &Plan, execution: &Recorded) -> Vec<Violation> {
+    let violation = |verdict| match verdict {
+        Verdict::Invalid(violation) => Some(*violation),
+        Verdict::Valid | Verdict::Unknown(_) => None,
+    };
+    verdicts_of_flaws(property, plan, execution).into_iter().filter_map(violation).collect()
+}
+
+/// Why one flaw of a property is unknown, although another may be certain.
+pub(crate) fn doubted_flaw(
+    property: Property,
+    plan: &Plan,
+    execution: &Recorded,
+) -> Option<String> {
+    verdicts_of_flaws(property, plan, execution).into_iter().find_map(|verdict| match verdict {
+        Verdict::Unknown(reason) => Some(reason),
+        Verdict::Valid | Verdict::Invalid(_) => None,
+    })
+}
+
+fn verdicts_of_flaws(property: Property, plan: &Plan, execution: &Recorded) -> Vec<Verdict> {
     if !has_several_flaws(property) {
         return Vec::new();
     }
@@ -205,11 +225,8 @@ pub(crate) fn each_flaw(property: Property, plan: &Plan, execution: &Recorded) -
     let (terms, budget) = (timeliness::terms(property, plan, execution), Budget::default());
     let (run, names) =
         (RecordedRun::new(execution, &timeline, terms, &budget), plan.target.names());
-    let violation = |found| match named(judge_found(property, plan, &run, found), &names) {
-        Verdict::Invalid(violation) => Some(*violation),
-        Verdict::Valid | Verdict::Unknown(_) => None,
-    };
-    evaluate_all(property, plan, &run).into_iter().filter_map(violation).collect()
+    let verdict = |found| named(judge_found(property, plan, &run, found), &names);
+    evaluate_all(property, plan, &run).into_iter().map(verdict).collect()
 }
 
 fn named(mut verdict: Verdict, names: &Names) -> Verdict {

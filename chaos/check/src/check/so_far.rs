@@ -1,5 +1,6 @@
 //! What is certain while a run still waits for its cluster.
 
+use super::anomaly::{self, Anomaly};
 use super::timeliness::awaited_in;
 use super::{Outcome, Property, PropertyExt, Trait, Violation, check, each_flaw, evaluate_all};
 use chaos_checker::Budget;
@@ -8,7 +9,7 @@ use chaos_node::Nanos;
 use chaos_plan::facts::probe::Stage;
 use chaos_plan::facts::{Recorded, RecordedRun};
 use chaos_plan::plan::Plan;
-use chaos_property::{Terms, Verdict};
+use chaos_property::{Execution, Terms, Verdict};
 
 /// In real time, other runs wait during these checks.
 const CONFIGURATIONS: usize = 100_000;
@@ -56,6 +57,16 @@ pub fn lacks_writes(plan: &Plan, so_far: &Recorded, round: Nanos) -> bool {
     let mut verdicts = checks.flat_map(|check| evaluate_all(*check, plan, &run));
     verdicts
         .any(|found| matches!(found, Verdict::Invalid(evidence) if evidence.time >= Some(round)))
+}
+
+/// Whether a final read lacks an acknowledged write in a system whose reads can be stale. Only a later read can distinguish
+/// that from a loss.
+pub fn may_lag(plan: &Plan, so_far: &Execution) -> bool {
+    plan.checks.contains(&Property::LINEARIZABLE)
+        && anomaly::knows(&plan.model)
+        && anomaly::possible_loss(&plan.model, so_far).is_some()
+        && anomaly::proofs(&plan.model, so_far, Nanos::ZERO, plan.serving())
+            .contains_key(&Anomaly::StaleRead)
 }
 
 #[cfg(test)]

@@ -2,7 +2,7 @@
 
 use super::needs::{Classifier, Needs};
 use super::{Failure, Id, Signature, failures};
-use crate::check::{Outcome, Property, Status, Verdict, Violation, check};
+use crate::check::{Outcome, Property, Status, Verdict, Violation, check, doubted_flaw};
 use chaos_checker::Budget;
 use chaos_plan::facts::Recorded;
 use chaos_plan::plan::Plan;
@@ -27,7 +27,21 @@ impl Case {
         accepted: &BTreeSet<Id>,
     ) -> Case {
         let failures = failures(&plan, &execution, &outcomes, &|id| id.is_covered_by(accepted));
-        Case { plan, execution, outcomes, failures }
+        let case = Case { plan, execution, outcomes, failures };
+        match case.doubt_behind_acceptance(accepted) {
+            Some((property, reason)) => case.doubting(&[property], &reason, accepted),
+            None => case,
+        }
+    }
+
+    /// An accepted flaw must not pass a property that has another flaw whose verdict is unknown.
+    fn doubt_behind_acceptance(&self, accepted: &BTreeSet<Id>) -> Option<(Property, String)> {
+        if self.is_new(accepted) {
+            return None;
+        }
+        self.violations().find_map(|Violation { property, .. }| {
+            Some((*property, doubted_flaw(*property, &self.plan, &self.execution)?))
+        })
     }
 
     pub fn check(

@@ -254,7 +254,7 @@ fn anomalies(first: &Violation, plan: &Plan, execution: &Execution) -> Vec<Sympt
         };
         all.push(Symptom::named(first.clone(), &[anomaly::UNCLASSIFIED], headline));
     }
-    // Where reads can be stale, a loss needs the reads of all nodes. With fewer, an accepted stale read must not cover it.
+    // Where reads can be stale, a loss needs late reads of all nodes. Without those, an accepted stale read must not cover it.
     let has = |anomaly| proofs.iter().any(|(own, _)| *own == anomaly);
     let may_hide_loss = has(Anomaly::StaleRead) && !has(Anomaly::LostWrite);
     for (anomaly, read) in proofs {
@@ -265,8 +265,7 @@ fn anomalies(first: &Violation, plan: &Plan, execution: &Execution) -> Vec<Sympt
         all.push(Symptom::named(violation, &[name], headline.to_owned()));
     }
     if may_hide_loss
-        && let Some(read) =
-            anomaly::proofs(&plan.model, execution, seen, 1).get(&Anomaly::LostWrite)
+        && let Some(read) = &anomaly::possible_loss(&plan.model, execution)
         && plan
             .allowed_loss
             .is_none_or(|allowed| anomaly::exceeds(&plan.model, execution, read, allowed))

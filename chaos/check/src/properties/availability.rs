@@ -26,11 +26,11 @@ pub(crate) static PROPERTY: Definition = Definition {
 
 pub(crate) fn of_plan(plan: &Plan, run: &RecordedRun<'_>) -> Verdict {
     match plan.failover_limit() {
-        None if plan.target.server.is_none() => check(run, &Connections::of(run)),
-        None => with_writes(run),
+        None if plan.target.server.is_none() => check(run, &Connections::of_plan(plan, run)),
+        None => with_writes(plan, run),
         limit => {
             let terms = Terms { failover: run.terms.failover.and(limit), ..run.terms };
-            with_writes(&Run { terms, ..**run })
+            with_writes(plan, &Run { terms, ..**run })
         }
     }
 }
@@ -66,10 +66,10 @@ fn check(run: &Run<'_>, connections: &Connections<'_>) -> Verdict {
 
 /// Many servers of users read from their own state, so their writes must be served too. One write may just have gone to a
 /// node that is absent, so this takes several.
-pub fn with_writes(run: &Run<'_>) -> Verdict {
+pub fn with_writes(plan: &Plan, run: &Run<'_>) -> Verdict {
     const ATTEMPTS: usize = 6;
     const LATE_ATTEMPTS: usize = 3;
-    let connections = Connections::with_startups(run);
+    let connections = Connections::of_plan(plan, run).with_startups(run);
     let (verdict, healed) =
         (check(run, &connections), run.execution.phases.healed.unwrap_or_default());
     let (Verdict::Valid, Some(failover)) = (&verdict, run.terms.failover) else { return verdict };
@@ -152,7 +152,9 @@ mod tests {
     use crate::testing::{Clients, fault, invalid, is_unknown, is_valid, judge, plan};
     use chaos_checker::{EventType, Value};
     use chaos_node::Nanos;
-    use chaos_plan::plan::Plan;
+    use chaos_plan::faults::NodeSpec;
+    use chaos_plan::faults::slow_link::SlowLink;
+    use chaos_plan::plan::{Moment, Plan, PlannedFault, RULES};
     use chaos_property::{Execution, FaultRecord, NodeRecord, Phases, Verdict};
 
     const MS: fn(u64) -> Nanos = Nanos::from_millis;
@@ -212,12 +214,30 @@ mod tests {
     }
 
     #[test]
+    fn a_node_is_not_connected_while_delayed_messages_are_in_flight() {
+        let verdict = |delay| {
+            let slow_link = SlowLink { victims: NodeSpec::All, delay: MS(delay) }.into();
+            let (at, lasts, when) = (MS(900), MS(200), Moment::Anytime);
+            let faults = vec![PlannedFault { at, when, lasts, fault: slow_link, draw: 0 }];
+            let mut plan = Plan { rules: RULES, failover: Some(MS(500)), faults, ..plan() };
+            plan.timeouts.operation = MS(500);
+            let records = [fault("slow-link", (900, 1100), &[1, 2, 3, 4, 5], &[])];
+            let execution = run(2400, &records).into();
+            crate::check::with_run(&plan, &execution, |run| super::of_plan(&plan, run))
+        };
+        is_valid(&verdict(1000));
+        invalid(verdict(100));
+    }
+
+    #[test]
     fn a_restarted_server_counts_once_it_has_had_the_time_to_recover() {
         let mut plan = Plan { failover: Some(MS(500)), recovery: MS(3000), ..plan() };
         plan.timeouts.operation = MS(500);
         let faults = [deaf(1100, 8000), fault("kill", (900, 1100), &[2, 3], &[])];
         let served_at = |time| {
-            crate::check::with_run(&plan, &run(time, &faults).into(), |run| super::with_writes(run))
+            crate::check::with_run(&plan, &run(time, &faults).into(), |run| {
+                super::with_writes(&plan, run)
+            })
         };
         is_valid(&served_at(5000));
         invalid(served_at(5200));

@@ -5,7 +5,9 @@
 //! nothing can be demanded of it.
 
 use chaos_node::{Nanos, NodeId, Observation};
+use chaos_plan::plan::Plan;
 use chaos_property::{Execution, FaultRecord, NodeRecord, Operation, OutageKind, Run};
+use std::collections::BTreeMap;
 
 /// A time from its start to its end.
 pub(super) type Span = (Nanos, Nanos);
@@ -13,19 +15,19 @@ pub(super) type Span = (Nanos, Nanos);
 pub(super) struct Connections<'a> {
     execution: &'a Execution,
     nodes: Vec<NodeId>,
-    /// When restarted nodes may still have been starting.
-    startups: Vec<(NodeId, Span)>,
+    /// When nodes may still have been starting, or waiting for delayed messages, although their faults were over.
+    aftermaths: Vec<(NodeId, Span)>,
 }
 
 impl<'a> Connections<'a> {
     pub(super) fn of(run: &Run<'a>) -> Connections<'a> {
         let nodes = (1..).map(NodeId).zip(&run.execution.nodes).map(|(node, _)| node).collect();
-        Connections { execution: run.execution, nodes, startups: Vec::new() }
+        Connections { execution: run.execution, nodes, aftermaths: Vec::new() }
     }
 
     /// For unmodified programs, which take time to start. A restarted node is doubtful until it has served a client,
     /// or has had the time to recover.
-    pub(super) fn with_startups(run: &Run<'a>) -> Connections<'a> {
+    pub(super) fn with_startups(mut self, run: &Run<'a>) -> Connections<'a> {
         let kills = run.timeline.outages.iter().filter(|outage| outage.kind == OutageKind::Killed);
         let startups = kills.filter_map(|kill| {
             let (started, name) = (kill.to?, kill.node.to_string());
@@ -37,13 +39,35 @@ impl<'a> Connections<'a> {
                 own.filter(|time| *time > started).fold(started + run.terms.recovery, Nanos::min);
             Some((kill.node, (started, served)))
         });
-        Connections { startups: startups.collect(), ..Connections::of(run) }
+        self.aftermaths.extend(startups);
+        self
     }
 
-    /// When a majority may have become connected: at the start of this span, and after each fault or startup in it.
+    /// A message keeps its delay when its fault ends, so the victims are doubtful for the longest delay of that kind of fault.
+    pub(super) fn of_plan(plan: &Plan, run: &Run<'a>) -> Connections<'a> {
+        let (mut connections, mut delays) = (Connections::of(run), BTreeMap::new());
+        if !plan.excludes_own_time() {
+            return connections;
+        }
+        for fault in plan.all_faults() {
+            if let Some(delay) = fault.longest_delay() {
+                let longest = delays.entry(fault.kind()).or_insert(Nanos::ZERO);
+                *longest = (delay.in_order + delay.hold).max(*longest);
+            }
+        }
+        for fault in run.execution.faults.iter().filter(|fault| fault.applied.is_some()) {
+            if let Some((ended, delay)) = fault.ended.zip(delays.get(fault.kind.as_str())) {
+                let victims = fault.victims.iter();
+                connections.aftermaths.extend(victims.map(|node| (*node, (ended, ended + *delay))));
+            }
+        }
+        connections
+    }
+
+    /// When a majority may have become connected: at the start of this span, and after each fault or aftermath in it.
     pub(super) fn beginnings(&self, (from, to): Span) -> impl Iterator<Item = Nanos> {
         let ended = self.execution.faults.iter().filter_map(|fault| fault.ended);
-        let ended = ended.chain(self.startups.iter().map(|(_, (_, end))| *end));
+        let ended = ended.chain(self.aftermaths.iter().map(|(_, (_, end))| *end));
         let after =
             ended.map(|ended| ended + Nanos(1)).filter(move |start| (from..to).contains(start));
         [from].into_iter().chain(after)
@@ -73,11 +97,11 @@ impl<'a> Connections<'a> {
         let doubtful = |fault: &FaultRecord| {
             fault.applied.is_some_and(|applied| applied <= span.1) && span.0 <= self.over(fault)
         };
-        let is_starting =
+        let is_affected =
             |(own, (from, to)): &(NodeId, Span)| *own == node && *from <= span.1 && span.0 <= *to;
         record.is_some_and(lives)
             && !self.doubts(node).any(doubtful)
-            && !self.startups.iter().any(is_starting)
+            && !self.aftermaths.iter().any(is_affected)
     }
 
     /// When the victims of a fault surely worked again. A node that was down already is no victim of a

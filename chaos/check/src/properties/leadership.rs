@@ -12,6 +12,7 @@
 use super::connections::{Connections, Span};
 use chaos_consensus::evidence::{At, named};
 use chaos_node::{Nanos, Role};
+use chaos_plan::plan::Plan;
 use chaos_property::{Definition, Fact, RoleSpan, Run, Verdict};
 
 pub(crate) static PROPERTY: Definition = Definition {
@@ -21,23 +22,26 @@ pub(crate) static PROPERTY: Definition = Definition {
         a leader that reaches no majority must step down.",
     source: "Ongaro 2014 §6.2, §9.6",
     timed: true,
-    check: |run| check(run, None),
+    check: |run| check(run, &Connections::of(run), None),
 };
 
 pub(crate) const DEPOSED: &str = "leader-deposed";
 
 /// `limit` replaces the time in which a leader must step down.
-pub(crate) fn check(run: &Run<'_>, limit: Option<Nanos>) -> Verdict {
+pub(crate) fn of_plan(plan: &Plan, run: &Run<'_>, limit: Option<Nanos>) -> Verdict {
+    check(run, &Connections::of_plan(plan, run), limit)
+}
+
+fn check(run: &Run<'_>, connections: &Connections<'_>, limit: Option<Nanos>) -> Verdict {
     if run.timeline.roles.is_empty() {
         return Verdict::Unknown("no node reported its role".to_owned());
     }
     let Some(time) = run.terms.failover else { return Verdict::Valid };
-    let connections = Connections::of(run);
     let mut leaders = run.timeline.roles.iter().filter(|span| span.role == Role::Leader);
     let alone =
-        leaders.clone().find_map(|leader| alone(run, &connections, leader, limit.unwrap_or(time)));
+        leaders.clone().find_map(|leader| alone(run, connections, leader, limit.unwrap_or(time)));
     alone
-        .or_else(|| leaders.find_map(|leader| deposed(run, &connections, leader, time)))
+        .or_else(|| leaders.find_map(|leader| deposed(run, connections, leader, time)))
         .unwrap_or(Verdict::Valid)
 }
 

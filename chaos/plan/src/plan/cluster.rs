@@ -38,6 +38,8 @@ pub struct ClusterSpec {
     /// The faults of the plan, if any of them is injected during the boot.
     pub faults: Vec<PlannedFault>,
     pub python_coverage: Vec<String>,
+    /// See [`Plan::adds_reporters`].
+    pub adds_reporters: bool,
 }
 
 impl ClusterSpec {
@@ -64,6 +66,7 @@ impl ClusterSpec {
                 .as_ref()
                 .map(|machine| machine.python_coverage.clone())
                 .unwrap_or_default(),
+            adds_reporters: plan.adds_reporters(),
             is_scripted: plan.has_written_steps(),
             counts_messages: plan.script.iter().any(|step| matches!(step.act, Act::Count)),
         }

@@ -280,6 +280,21 @@ impl Plan {
         self.rules >= 2
     }
 
+    /// Whether final reads that may be stale are repeated, because a violation does not end the run.
+    pub fn rereads_lagging_keys(&self) -> bool {
+        self.rules >= 2 && self.baseline.overtime.is_some() && !self.baseline.ends_at_violation
+    }
+
+    /// Whether the date may advance again after each death of the drill, whose victim may hold a lease of its own.
+    pub fn advances_date_per_death(&self) -> bool {
+        self.rules >= 2
+    }
+
+    /// Whether a test command gets chaos's reporters without asking for them.
+    pub fn adds_reporters(&self) -> bool {
+        self.rules >= 2
+    }
+
     /// Sixteen hexadecimal digits that identify the plan: a hash of its JSON. The rules, the boot, the machine, the baseline and the
     /// checks of promises, refusals and assertions have no part in it, because plans did not always name them. Nor have pinned images, because
     /// a saved failure is meant to be tried on later builds.

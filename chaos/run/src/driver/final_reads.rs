@@ -4,7 +4,7 @@
 //! Transactions have [their own wait](chaos_node::commits), which ends when any one node has shown a write.
 
 use super::{Alarm, Driver, Pace, Phase};
-use chaos_check::check::lacks_writes;
+use chaos_check::check::{lacks_writes, may_lag};
 use chaos_client::Attempt;
 use chaos_node::{Nanos, NodeId, Reply, behaviour};
 use chaos_plan::facts::probe::{Outcome, Probe, Sample, Samples, Stage};
@@ -87,6 +87,9 @@ impl Driver<'_> {
     pub(super) fn recover(&mut self, deaths: usize, reads: Nanos) {
         (self.phase, self.wait.since) = (Phase::Recovery { deaths }, self.now);
         self.wait.begin(Stage::Reads, self.usual_end(), self.now);
+        if deaths > 0 && self.plan.advances_date_per_death() {
+            self.wait.allow_date_jump();
+        }
         (self.accounted, self.excluded) = (reads, Nanos::ZERO);
         self.wake(reads, Alarm::Client(self.reader()));
     }
@@ -197,7 +200,7 @@ impl Driver<'_> {
         }
         let served = self.served.unwrap_or(self.time_of_recovery());
         self.phases.recovered.get_or_insert(served);
-        if deaths == 0 && self.plan.baseline.awaits_convergence {
+        if deaths == 0 && (self.plan.baseline.awaits_convergence || self.awaits_lagging_write()) {
             self.wait.continue_with(Stage::Convergence);
             self.converge(self.wait.since + self.plan.settle);
         } else {
@@ -205,11 +208,20 @@ impl Driver<'_> {
         }
     }
 
+    /// Whether the final reads are repeated because they may only lag. That matters if stale reads can be accepted.
+    fn awaits_lagging_write(&self) -> bool {
+        self.plan.rereads_lagging_keys()
+            && self.now < self.wait.usual
+            && self.so_far().is_some_and(|so_far| may_lag(self.plan, &so_far))
+    }
+
     /// The reader has finished the round of reads that began at this time.
     pub(super) fn converge(&mut self, round: Nanos) {
         let (history, phases) = (self.recorder.known(), Phases { end: self.now, ..self.phases });
         let so_far = Execution { history, phases, ..Execution::default() }.into();
-        let is_pending = lacks_writes(self.plan, &so_far, round);
+        let is_pending = (self.plan.baseline.awaits_convergence
+            && lacks_writes(self.plan, &so_far, round))
+            || self.awaits_lagging_write();
         if !is_pending {
             self.pass_stage();
         }

@@ -59,7 +59,7 @@ pub struct Stall {
     pub longest: Nanos,
 }
 
-/// A run advances the date at most once.
+/// A run advances the date at most once after its faults, and once after each death of the drill.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Date {
     Fixed,
@@ -135,6 +135,13 @@ impl Wait {
         self.stage = stage;
         if let Date::Advanced(time) = self.date {
             self.date = Date::AdvancedBefore(time);
+        }
+    }
+
+    /// Lets the present stage advance the date, although an earlier one has done that.
+    pub(super) fn allow_date_jump(&mut self) {
+        if matches!(self.date, Date::AdvancedBefore(_)) {
+            self.date = Date::MayAdvance;
         }
     }
 

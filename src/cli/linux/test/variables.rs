@@ -66,6 +66,7 @@ impl Variables {
         passed.retain(|name| !stated.saved.contains_key(name));
         passed.extend(stated.passed);
         variables.extend(stated.saved);
+        // The fingerprints of saved failures include this default.
         variables.entry(REPORTERS.to_owned()).or_insert_with(|| "1".to_owned());
         variables.retain(|name, _| !passed.contains(name));
         Ok(Variables { saved: variables, passed })

@@ -3,6 +3,7 @@
 use super::contract::{Group, Launcher, Site, Software, Start, Symptoms};
 use super::system::Installed;
 use crate::process::{Kind, NodeCommand};
+use crate::test_output::REPORTERS;
 use chaos_node::{Nanos, NodeId};
 use chaos_plan::plan::ClusterSpec;
 use chaos_plan::plan::template::TestPlan;
@@ -36,6 +37,9 @@ impl Launcher for Test {
     fn exec(&self, site: &Site, _: NodeId, words: &[String]) -> Option<NodeCommand> {
         let mut command = super::on_host(&self.system, site, NodeId(1), words, Kind::System);
         let here = command.folder.clone()?;
+        if site.spec.adds_reporters && !self.plan.variables.contains_key(REPORTERS) {
+            command.env.push((REPORTERS.into(), "1".into()));
+        }
         command
             .env
             .extend(self.plan.variables.iter().map(|(name, value)| (name.into(), value.into())));
