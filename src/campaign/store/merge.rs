@@ -235,6 +235,10 @@ fn missing(parts: &[Part]) -> Result<Option<String>, Failure> {
 fn adopted(mut run: RunRecord, part: &Part, out: &Path) -> Result<RunRecord, Failure> {
     if let Some(folder) = run.folder.as_deref().filter(|folder| folders::inside(folder)) {
         let (from, to) = (part.folder.join(folder), out.join(folder));
+        if !from.is_dir() {
+            let missing = anyhow!("{}: this run's folder is missing. Restore it", from.display());
+            return Err(missing).usage();
+        }
         copy(&from, &to)
             .with_context(|| format!("cannot copy {} to {}", from.display(), to.display()))
             .unavailable()?;
