@@ -15,8 +15,8 @@ fn main() -> io::Result<()> {
         "libvoidstar.so",
         &["-shared", "-fPIC", "-Wl,-soname,libvoidstar.so"],
     )?;
-    compile("process/line_buffering.c", "lines.so", &["-shared", "-fPIC"])?;
-    compile("process/python_coverage/loader.c", "coverage.so", &["-shared", "-fPIC"])?;
+    compile("line_buffering.c", "lines.so", &["-shared", "-fPIC"])?;
+    compile("python_coverage/loader.c", "coverage.so", &["-shared", "-fPIC"])?;
     compile("antithesis/stop_faults.c", "stop-faults", &["-static", "-ffreestanding"])
 }
 

@@ -3,7 +3,7 @@
 #![no_main]
 
 use chaos_backend_process::image::{Digest, Request, Store};
-use chaos_backend_process::process::Ids;
+use chaos_backend_process::Ids;
 use std::fs;
 
 libfuzzer_sys::fuzz_target!(|input: &[u8]| {

@@ -1,8 +1,8 @@
 //! Gives a kernel its breakpoints, and reads its hits: see `backend/kernel/cover.c`.
 
 use chaos_backend_coverage::{Collector, Hit, Reach};
+use chaos_backend_process::Ids;
 use chaos_backend_process::image::{Digest, Store};
-use chaos_backend_process::process::Ids;
 use chaos_property::Execution;
 use std::collections::BTreeMap;
 use std::fs;

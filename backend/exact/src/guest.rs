@@ -5,11 +5,11 @@ use super::channel::Channel;
 use super::inside::{allow_more_files, settle, switch_off, tune_memory};
 use super::protocol::{Booted, Input, Order, Report, Run, Task, Time};
 use anyhow::Context;
-use chaos_backend_process::process::cluster::{
+use chaos_backend_process::cluster::{
     Activity, Change, Guest, Host, Keys, Outcome, Question, Screen,
 };
-use chaos_backend_process::process::launcher::launcher;
-use chaos_backend_process::process::{Arenas, Isolation, Recording, enter};
+use chaos_backend_process::launcher::launcher;
+use chaos_backend_process::{Arenas, Isolation, Recording, enter};
 use chaos_backend_sys::random::reseed;
 use chaos_node::Nanos;
 use chaos_plan::facts::Recorded;

@@ -6,9 +6,9 @@
 
 use super::opened::Opened;
 use super::protocol::Order;
+use chaos_backend_process::HIDDEN;
 use chaos_backend_process::antithesis::{LIBRARY, LIBRARY_PATH};
 use chaos_backend_process::container::GUEST_FILES;
-use chaos_backend_process::process::HIDDEN;
 use chaos_backend_sys::process::set_env;
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
 use nix::sys::reboot::{RebootMode, reboot};

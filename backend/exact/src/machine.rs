@@ -13,7 +13,7 @@ use super::protocol::{Order, STATUS};
 use super::schedule::Position;
 use super::settings::Settings;
 use super::{events, python};
-use chaos_backend_process::process::children;
+use chaos_backend_process::children;
 use chaos_backend_sys::process::{die_with_parent, pass_descriptors, pin_to_cpu, reap};
 use chaos_client::SharedTexts;
 use chaos_node::{Nanos, NodeId};

@@ -19,8 +19,8 @@
 //! possible. A [`Run`] has only its head, and the rest follows by the [schedule](super::schedule).
 
 use super::chance::Chance;
-use chaos_backend_process::process::Account;
-use chaos_backend_process::process::cluster::{Change, Screen};
+use chaos_backend_process::Account;
+use chaos_backend_process::cluster::{Change, Screen};
 use chaos_node::Nanos;
 use chaos_plan::facts::Recorded;
 use chaos_plan::plan::{ClusterSpec, Plan, TargetPlan};

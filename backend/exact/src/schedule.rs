@@ -6,7 +6,7 @@
 
 use super::prefixes::Prefix;
 use super::protocol::{Input, Report, Time};
-use chaos_backend_process::process::cluster::Change;
+use chaos_backend_process::cluster::Change;
 use chaos_node::Nanos;
 use chaos_plan::plan::{Parts, Plan};
 use chaos_run::driver::Keep;

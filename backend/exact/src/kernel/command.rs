@@ -1,7 +1,7 @@
 //! Runs the programs of a kernel build, so that Ctrl-C stops them.
 
 use super::error::BuildError;
-use chaos_backend_process::process::children;
+use chaos_backend_process::children;
 use chaos_plan::interrupt::Interrupt;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;

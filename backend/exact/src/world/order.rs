@@ -5,7 +5,7 @@ use crate::chance::Chance;
 use crate::environment;
 use crate::protocol::{Order, Task, Time};
 use crate::root::Root;
-use chaos_backend_process::process::{Account, Sizes, Visible};
+use chaos_backend_process::{Account, Sizes, Visible};
 use chaos_plan::plan::{self, ClusterSpec, Date, Plan, TargetPlan};
 use chaos_property::Execution;
 use std::env;

@@ -9,7 +9,7 @@ use crate::schedule::Schedule;
 use crate::settings::Settings;
 use crate::snapshots::Cpu;
 use crate::{events, loops};
-use chaos_backend_process::process::Recording;
+use chaos_backend_process::Recording;
 use chaos_node::Nanos;
 use chaos_plan::facts::Recorded;
 use chaos_plan::facts::machine_log::MachineLog;

@@ -10,7 +10,7 @@ use std::{env, fs, io};
 
 /// Copies them to the store. Returns their digests by their paths.
 pub(super) fn collect(store: &Store) -> io::Result<BTreeMap<String, Digest>> {
-    let mke2fs = crate::process::mke2fs();
+    let mke2fs = crate::mke2fs();
     let programs = mke2fs.map(PathBuf::from).into_iter().chain([env::current_exe()?]);
     let mut paths: Vec<String> = programs.flat_map(|program| libraries(&program)).collect();
     paths.extend(mke2fs.into_iter().chain(["/etc/mke2fs.conf"]).map(str::to_owned));

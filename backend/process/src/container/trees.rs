@@ -2,7 +2,7 @@
 
 use super::Manifest;
 use crate::image::{Digest, Store};
-use crate::process::{Ids, OVERLAY_WORK};
+use crate::{Ids, OVERLAY_WORK};
 use chaos_backend_sys::container::attach_loop;
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
 use nix::unistd::{AccessFlags, access};

@@ -52,7 +52,7 @@ fn set(resource: Resource, [soft, hard]: [u64; 2]) -> nix::Result<()> {
 
 /// A warning for each limit that this process may not grant.
 pub fn beyond_reach(manifest: &Manifest) -> Vec<String> {
-    let may_raise = crate::process::may_raise_limits();
+    let may_raise = crate::may_raise_limits();
     let all = manifest
         .containers
         .iter()

@@ -4,7 +4,7 @@
 //! followed, whatever the tree holds.
 
 use super::tree::{Attributes, Inode, Kind, ROOT, Tree};
-use crate::process::Ids;
+use crate::Ids;
 use nix::fcntl::AT_FDCWD;
 use nix::sys::stat::{Mode, UtimensatFlags, utimensat};
 use nix::sys::time::TimeSpec;

@@ -2,7 +2,7 @@
 
 use super::digest::Digest;
 use super::store::{BLOBS, LABEL, MEMOS, PARTIAL, SQUASHFS, Store, TREES};
-use crate::process::with_subordinate_ids;
+use crate::with_subordinate_ids;
 use chaos_os::cache::MB;
 use std::env;
 use std::fs::{self, File, Permissions};

@@ -16,7 +16,7 @@ use super::layer::BUFFER;
 use super::squashfs::{self, MAX_SIZE, Range, Reader};
 use super::tree::{self, Kind, Tree};
 use super::{invalid, prune};
-use crate::process::Ids;
+use crate::Ids;
 use chaos_os::cache;
 use serde::Serialize;
 use serde::de::DeserializeOwned;

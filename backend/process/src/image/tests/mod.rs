@@ -6,7 +6,7 @@ mod sources;
 mod store;
 
 use super::{Digest, Image, ImageError, Request, Store};
-use crate::process::Ids;
+use crate::Ids;
 use serde_json::{Value, json};
 use std::cell::RefCell;
 use std::fs;

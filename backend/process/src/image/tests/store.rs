@@ -91,7 +91,7 @@ fn concurrent_users_get_the_same_directory() {
     let (store, entries) = (&fixture.store, [entry("a/b", Content::Bytes(b"c".into()))]);
     let extract = || {
         let tree = store.snapshot(&entries, &[]).unwrap();
-        let directory = store.directory(&tree, crate::process::Ids::Single).unwrap();
+        let directory = store.directory(&tree, crate::Ids::Single).unwrap();
         (super::listing(&directory), directory)
     };
     let all = std::thread::scope(|scope| {

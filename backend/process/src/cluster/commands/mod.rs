@@ -1,0 +1,327 @@
+//! The test commands of a cluster: starts them, reads their output, and records their results.
+
+mod reporters;
+mod running;
+mod time_limit;
+
+pub(super) use running::Finished;
+
+use super::context::{Context, News, Source, Timer};
+use super::nodes::Nodes;
+use crate::antithesis::{self, Writer};
+use crate::launcher::{Site, on_host};
+use crate::localhost::Localhost;
+use crate::python_coverage;
+use crate::test_output::{IS_VERBOSE, REPORTERS};
+use crate::{Kind, NodeCommand, NodeProcess, User, children};
+use chaos_node::{Nanos, NodeId};
+use chaos_plan::diagnostic::Diagnostic;
+use chaos_plan::facts::notes::{CommandResult, Note};
+use chaos_plan::plan::template::{CommandKind, TestCommand};
+use chaos_system::Place;
+use reporters::{NamedReports, Reporters, path_on_host};
+use running::Running;
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+use std::rc::Rc;
+
+#[derive(Default)]
+pub(super) struct Commands {
+    running: BTreeMap<u64, Running>,
+    /// Whether any was killed.
+    has_unfinished: bool,
+    /// The one that ended last.
+    last: Option<Finished>,
+    /// From the first command on that needs it.
+    localhost: Option<Localhost>,
+    /// What the suite did before the faults.
+    baseline: Option<SuiteBaseline>,
+    count: u64,
+    /// The test of `chaos test` that began last, and whether it was shown.
+    latest_test: Option<String>,
+    is_latest_shown: bool,
+}
+
+pub(super) struct SuiteBaseline {
+    /// The tests that passed twice, as far as the runner names those.
+    pub(super) passed: BTreeSet<String>,
+    /// Those that failed at least once.
+    pub(super) excluded: BTreeSet<String>,
+    /// The longer of the two executions.
+    pub(super) took: Nanos,
+}
+
+impl SuiteBaseline {
+    /// How long a later execution may take.
+    fn limit(&self) -> Nanos {
+        self.took * 3 + Nanos::from_secs(30)
+    }
+}
+
+impl Commands {
+    /// The error says why the command does not run.
+    pub(super) fn start(
+        &mut self,
+        context: &mut Context,
+        nodes: &mut Nodes,
+        command: &TestCommand,
+        env: &BTreeMap<String, String>,
+        client: Option<usize>,
+    ) -> Result<(), String> {
+        // A suite that began before the faults becomes the client's first operation.
+        let mut running = self.running.values_mut();
+        if let Some(early) = running.find(|it| it.command.kind == CommandKind::Suite) {
+            early.client = client;
+            return Ok(());
+        }
+        let (site, launcher) = (context.site.clone(), context.launcher.clone());
+        let node = command.node.unwrap_or(NodeId(1));
+        let is_contained = command.node.is_some_and(|node| launcher.is_container(node));
+        let start = nodes[node].starts();
+        if is_contained && !(nodes[node].runs(start) && launcher.can_exec(&site, node)) {
+            return Err(format!("{node} does not run"));
+        }
+        let inside = command.node.and_then(|node| launcher.exec(&site, node, &command.argv));
+        let mut process = inside.unwrap_or_else(|| {
+            on_host(launcher.software(), &site, node, &command.argv, Kind::Driver)
+        });
+        self.count += 1;
+        let id = self.count;
+        let (mut variables, directory) = (env.clone(), antithesis::directory(site.place(node)));
+        if site.spec.target.is_test() && !is_contained {
+            python_coverage::enable(&site.spec, &directory, &directory, &mut variables)
+                .map_err(|error| format!("cannot record coverage: {error}"))?;
+        }
+        add_variables(&mut process, site.place(node), command, is_contained, &variables);
+        let failed = |error| format!("cannot start `{}`: {error}", command.argv[0]);
+        let reports = named_reports(context, nodes, command, &process);
+        let directory = site.place(node).data.with_extension("reporters");
+        let reporters =
+            Reporters::add(&mut process, directory.clone(), &site.arena).map_err(failed)?;
+        if !is_contained && (site.spec.target.is_test() || command.kind == CommandKind::Suite) {
+            run_as_caller(&mut process, &site, [&site.place(node).drive, &directory])
+                .map_err(failed)?;
+        }
+        let is_verbose = process.env.iter().any(|(name, _)| name == IS_VERBOSE);
+        let spawned = match process.kind {
+            Kind::Driver if needs_localhost(&site, command) => {
+                self.spawn_on_localhost(&site, &process)
+            }
+            Kind::Driver => site.arena.spawn_client(&process),
+            _ => site.arena.spawn(node, &process),
+        };
+        // A missing interpreter would otherwise only shorten the list of commands.
+        let mut process =
+            spawned.map_err(failed).inspect_err(|why| context.inconclusive(why.clone()))?;
+        context.follow(&mut process, Source::Command(id)).map_err(failed)?;
+        let process = Rc::new(process);
+        if is_contained {
+            nodes[node].adopt(&process);
+        }
+        let timeout = match (command.kind, &self.baseline) {
+            (CommandKind::Setup, _) => launcher.software().habits().boot_timeout,
+            (CommandKind::Suite, Some(baseline)) => baseline.limit(),
+            _ => site.spec.sessions.timeouts.operation,
+        };
+        if site.spec.target.is_test() {
+            // Its ticks become rare.
+            context.after(timeout + Nanos::from_millis(1), Timer::Commands);
+        }
+        let mut running = Running::new(
+            command.clone(),
+            process,
+            (context.now(), timeout),
+            site.spec.target.is_test(),
+        );
+        (running.client, running.start) = (client, is_contained.then_some(start));
+        (running.reporters, running.is_verbose) = (reporters, is_verbose);
+        if let Some((pattern, reports)) = reports {
+            running.expect_reports(&pattern, reports);
+        }
+        self.running.insert(id, running);
+        Ok(())
+    }
+
+    fn spawn_on_localhost(
+        &mut self,
+        site: &Site,
+        command: &NodeCommand,
+    ) -> io::Result<NodeProcess> {
+        let localhost = match self.localhost.take() {
+            Some(localhost) => localhost,
+            None => Localhost::new(&site.arena, published(site))?,
+        };
+        self.localhost.insert(localhost).spawn(&site.arena, command)
+    }
+
+    /// Handles whole lines of a command's output. An error ends the run.
+    pub(super) fn printed(
+        &mut self,
+        context: &mut Context,
+        nodes: &mut Nodes,
+        id: u64,
+        bytes: &[u8],
+    ) -> Result<(), String> {
+        let now = context.now();
+        let Some(running) = self.running.get_mut(&id) else { return Ok(()) };
+        let (node, prefix) = (running.command.node.unwrap_or(NodeId(1)), running.prefix());
+        for line in bytes.split_inclusive(|byte| *byte == b'\n') {
+            nodes[node].output.add(&prefix, &running.logged(line), now);
+            running.printed(line);
+        }
+        if context.site.spec.target.is_test()
+            && let Some(test) = running.running_test()
+            && self.latest_test.as_ref() != Some(&test)
+        {
+            (self.latest_test, self.is_latest_shown) = (Some(test), false);
+        }
+        nodes.within_limits(node)
+    }
+
+    /// Notes the commands that are over.
+    pub(super) fn poll(&mut self, context: &mut Context, nodes: &mut Nodes) {
+        let now = context.now();
+        let running = self.running.iter_mut();
+        let over: Vec<_> =
+            running.filter_map(|(id, running)| Some((*id, running.poll(now)?))).collect();
+        for (id, status) in over {
+            let running = self.running.remove(&id).expect("it was just seen");
+            let (node, client) = (running.command.node.unwrap_or(NodeId(1)), running.client);
+            let has_lost_container = running.start.is_some_and(|start| !nodes[node].runs(start));
+            let is_noted = !matches!(running.command.kind, CommandKind::Suite | CommandKind::Setup);
+            let finished =
+                running.end(status, has_lost_container, &context.site.spec.logged_crashes);
+            context.read_assertions();
+            context.assertions.forget_commands(node);
+            let has_finished =
+                matches!(finished.end.result, CommandResult::Passed | CommandResult::Failed(_));
+            let code = status.code().filter(|_| has_finished);
+            if let Some(client) = client {
+                context.events.announce(News::Exited { client, code });
+            }
+            self.has_unfinished |= !has_finished;
+            let tests = finished.tests.iter().cloned().map(Note::Test);
+            // Assertions show that it has tested something.
+            let is_unreported = finished.is_unreported && !context.assertions.has_sdk();
+            let warning = is_unreported.then_some(Note::Diagnostic(Diagnostic::ExitCodeOnly));
+            let notes = tests.chain([Note::Command(finished.end.clone())]);
+            for note in notes.chain(warning).filter(|_| is_noted) {
+                context.record(node, note);
+            }
+            self.last = Some(finished);
+        }
+    }
+
+    /// The output of a command has ended.
+    pub(super) fn closed(&mut self, context: &mut Context, id: u64) {
+        self.running.entry(id).and_modify(|running| running.is_closed = true);
+        context.after(Nanos::from_millis(1), Timer::Commands);
+    }
+
+    /// Kills the commands that still run.
+    pub(super) fn interrupt(&mut self) {
+        self.running.values_mut().for_each(Running::interrupt);
+    }
+
+    /// Names the test of `chaos test` that has begun since the last call.
+    pub(super) fn take_begun(&mut self) -> Option<String> {
+        let was_shown = std::mem::replace(&mut self.is_latest_shown, true);
+        if was_shown { None } else { self.latest_test.clone() }
+    }
+
+    pub(super) fn is_idle(&self) -> bool {
+        self.running.is_empty()
+    }
+
+    pub(super) fn has_unfinished(&self) -> bool {
+        self.has_unfinished
+    }
+
+    pub(super) fn take_last(&mut self) -> Option<Finished> {
+        self.last.take()
+    }
+
+    /// How many connections have led from `localhost` to the nodes, if a command has run there.
+    pub(super) fn connections(&self) -> Option<u64> {
+        self.localhost.as_ref().map(Localhost::connections)
+    }
+
+    pub(super) fn baseline(&self) -> Option<&SuiteBaseline> {
+        self.baseline.as_ref()
+    }
+
+    pub(super) fn set_baseline(&mut self, baseline: SuiteBaseline) {
+        self.baseline = Some(baseline);
+    }
+}
+
+/// Gives a test the permissions of the user, and those of the `own` directories that exist.
+fn run_as_caller(process: &mut NodeCommand, site: &Site, own: [&Path; 2]) -> io::Result<()> {
+    process.user = User::Caller;
+    let mut existing = own.into_iter().filter(|directory| directory.exists());
+    existing.try_for_each(|directory| site.arena.give_to_caller(directory))
+}
+
+fn add_variables(
+    process: &mut NodeCommand,
+    place: &Place,
+    command: &TestCommand,
+    is_contained: bool,
+    env: &BTreeMap<String, String>,
+) {
+    let output = match is_contained {
+        true => PathBuf::from(antithesis::IN_CONTAINER),
+        false => antithesis::directory(place),
+    };
+    let env = antithesis::environment(&output, Writer::Command).into_iter().chain(env.clone());
+    // Reporters are files of the host, so pytest in a container names its tests in its text.
+    let names_tests = if is_contained { ("PYTEST_ADDOPTS", "-rfEps") } else { (REPORTERS, "1") };
+    process.env.extend(
+        (command.kind == CommandKind::Suite).then(|| (names_tests.0.into(), names_tests.1.into())),
+    );
+    process.env.extend(env.map(|(name, value)| (name.into(), value.into())));
+}
+
+/// The user's pattern for the reports of a command that is about to start, and where chaos finds them.
+fn named_reports(
+    context: &Context,
+    nodes: &Nodes,
+    command: &TestCommand,
+    process: &NodeCommand,
+) -> Option<(String, NamedReports)> {
+    let pattern = context.site.spec.target.test_results()?;
+    if command.kind == CommandKind::Setup {
+        return None;
+    }
+    let path = if let Some(node) = command.node
+        && let Some(directory) = context.launcher.working_directory(node)
+    {
+        // The leader is chaos itself. If the container has just died, the path leads nowhere.
+        let first = nodes[node].leaders().into_iter().flat_map(children).next().unwrap_or(0);
+        format!("/proc/{first}/root/{}", directory.join(pattern).display()).into()
+    } else {
+        path_on_host(process, &context.site.arena, Path::new(pattern))
+    };
+    Some((pattern.to_owned(), NamedReports::new(path)))
+}
+
+/// Other commands are in the network of the clients, where they reach all nodes by their addresses.
+fn needs_localhost(site: &Site, command: &TestCommand) -> bool {
+    let is_compose = site.spec.target.server.as_ref().is_some_and(|it| it.compose.is_some());
+    command.kind == CommandKind::Suite || (command.kind == CommandKind::Setup && is_compose)
+}
+
+/// The ports that a Compose project publishes. A server without those has the port of each role.
+fn published(site: &Site) -> BTreeMap<u16, SocketAddr> {
+    let server = site.spec.target.server.as_ref();
+    let compose = server.and_then(|it| it.compose.as_ref());
+    let own = site.places.iter().take(if compose.is_some() { 1 } else { usize::MAX });
+    let mut ports: BTreeMap<_, _> = own.rev().map(|it| (it.port(0), it.socket(0))).collect();
+    for port in compose.into_iter().flat_map(|it| &it.published) {
+        let node = server.and_then(|it| it.node_named(&port.service));
+        ports.extend(node.map(|node| (port.host, (site.place(node).ip(), port.port).into())));
+    }
+    ports
+}

@@ -1,0 +1,124 @@
+//! Gets structured results from the runners of `chaos test`, also from behind `npm test` or `make`.
+//!
+//! Variables add a reporter to pytest, Jest, Vitest and Mocha, which appends JSON lines to a file. A command that resets
+//! them loses only the reporter, and then its text is read. Maven and Gradle write JUnit XML by themselves.
+//! Go gets `-count=1`, without which it repeats a cached result, and `-test.v`, which unlike `-v` only `go test` knows.
+
+mod files;
+
+pub(super) use files::{NamedReports, path_on_host};
+
+use crate::test_output::{LARGEST_REPORT, REPORTERS, TestScanner};
+use crate::{Arena, NodeCommand};
+use std::ffi::OsString;
+use std::fs::{self, File};
+use std::io::{self, Read};
+use std::path::{Path, PathBuf};
+use std::time::SystemTime;
+
+const EVENTS: &str = "events.jsonl";
+/// pytest finds the plugin by its entry point. With `-p` it would fail if a script replaced `PYTHONPATH`.
+const PACKAGE: &str = "chaos_reporter-1.dist-info";
+const ENTRY_POINTS: &str = "[pytest11]\nchaos_reporter = chaos_reporter\n";
+const METADATA: &str = "Metadata-Version: 2.1\nName: chaos-reporter\nVersion: 1\n";
+/// How far below the working directory reports are searched.
+const DEEPEST: usize = 7;
+
+pub(super) struct Reporters {
+    directory: PathBuf,
+    /// The working directory as the command sees it.
+    project: PathBuf,
+    go_flags: String,
+}
+
+impl Reporters {
+    /// None unless the command asks for them, so older runs replay with their own environment.
+    pub(super) fn add(
+        command: &mut NodeCommand,
+        directory: PathBuf,
+        arena: &Arena,
+    ) -> io::Result<Option<Reporters>> {
+        if variable(command, REPORTERS).is_none_or(|it| it != "1") {
+            return Ok(None);
+        }
+        let package = directory.join(PACKAGE);
+        fs::create_dir_all(&package)?;
+        // A suite runs more than once.
+        let _ = fs::remove_file(directory.join(EVENTS));
+        fs::write(package.join("entry_points.txt"), ENTRY_POINTS)?;
+        fs::write(package.join("METADATA"), METADATA)?;
+        fs::write(directory.join("chaos_reporter.py"), include_str!("chaos_reporter.py"))?;
+        let script = directory.join("reporter.cjs");
+        fs::write(&script, include_str!("reporter.cjs"))?;
+
+        let require = format!("--require {}", serde_json::to_string(&script)?);
+        for (name, separator, addition) in [
+            ("NODE_OPTIONS", " ", require.as_ref()),
+            ("PYTHONPATH", ":", directory.as_os_str()),
+            // So that its text names each test.
+            ("PYTEST_ADDOPTS", " ", "-rfEps".as_ref()),
+        ] {
+            let parts: Vec<_> =
+                variable(command, name).into_iter().chain([addition.to_owned()]).collect();
+            command.env.retain(|it| it.0 != name);
+            command.env.push((name.into(), parts.join(std::ffi::OsStr::new(separator))));
+        }
+        command.env.push(("CHAOS_TEST_EVENTS".into(), directory.join(EVENTS).into()));
+        if variable(command, "NEXTEST_STATUS_LEVEL").is_none() {
+            command.env.push(("NEXTEST_STATUS_LEVEL".into(), "skip".into()));
+        }
+        // The last flag wins.
+        let mut flags = OsString::from("-count=1 -test.v");
+        go_flags(command).iter().for_each(|it| flags.extend([" ".as_ref(), it.as_os_str()]));
+        command.env.retain(|it| it.0 != "GOFLAGS");
+        let go_flags = flags.to_string_lossy().into_owned();
+        command.env.push(("GOFLAGS".into(), flags));
+        Ok(Some(Reporters {
+            directory,
+            project: path_on_host(command, arena, Path::new("")),
+            go_flags,
+        }))
+    }
+
+    /// Reads what the command has written.
+    pub(super) fn read(&self, scanner: &mut TestScanner) {
+        scanner.command(&self.go_flags);
+        text(&self.directory.join(EVENTS)).lines().for_each(|line| scanner.event(line));
+        // Each execution writes that file anew.
+        if scanner.expects_junit_xml()
+            && let Some(began) = modified(&self.directory.join(PACKAGE).join("METADATA"))
+        {
+            files::read_conventional(&self.project, began, DEEPEST, scanner);
+        }
+    }
+}
+
+fn variable(command: &NodeCommand, name: &str) -> Option<OsString> {
+    command.env.iter().rfind(|it| it.0 == name).map(|it| it.1.clone()).filter(|it| !it.is_empty())
+}
+
+/// The user's own flags. The variable hides those that `go env -w` has saved.
+fn go_flags(command: &NodeCommand) -> Option<OsString> {
+    variable(command, "GOFLAGS").or_else(|| {
+        let saved = text(&Path::new(&variable(command, "HOME")?).join(".config/go/env"));
+        saved.lines().find_map(|line| line.strip_prefix("GOFLAGS=")).map(OsString::from)
+    })
+}
+
+fn modified(path: &Path) -> Option<SystemTime> {
+    path.metadata().and_then(|it| it.modified()).ok()
+}
+
+fn text(path: &Path) -> String {
+    String::from_utf8_lossy_owned(bytes(path))
+}
+
+/// Empty unless it is a regular file. One byte beyond the limit shows that a file exceeds it.
+fn bytes(path: &Path) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    if path.is_file() {
+        let _ = File::open(path)
+            .and_then(|file| file.take(LARGEST_REPORT as u64 + 1).read_to_end(&mut bytes));
+    }
+    bytes
+}

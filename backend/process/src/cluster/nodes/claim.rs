@@ -1,0 +1,47 @@
+//! The processes that may have logged that their node leads.
+//!
+//! A leader that exits below a supervisor logs nothing, and its node runs on. All processes of a node share its output,
+//! so any that had written something when the line was read may have printed it.
+
+use super::node::Node;
+use crate::NodeProcess;
+use crate::cluster::context::Context;
+use crate::stat::is_alive;
+
+pub(super) struct Claimants {
+    /// Without the processes that chaos has started, whose exit is that of the node.
+    pids: Vec<i32>,
+    /// Whether one of those may have printed the line too.
+    includes_own: bool,
+}
+
+impl Claimants {
+    pub(super) fn of(node: &Node, context: &mut Context) -> Claimants {
+        let (all, own) = (node.processes.iter().flat_map(NodeProcess::processes), node.leaders());
+        let mut writers = Vec::from_iter(all.filter(|pid| may_have_written(*pid)));
+        // A child that nobody has reaped may have exited long before the election.
+        if writers.iter().any(|pid| is_alive(*pid)) {
+            writers.retain(|pid| is_alive(*pid));
+        }
+        let (own, pids): (Vec<_>, Vec<_>) = writers.into_iter().partition(|pid| own.contains(pid));
+        pids.iter().for_each(|pid| context.watch_exit(*pid));
+        Claimants { pids, includes_own: !own.is_empty() }
+    }
+
+    /// Whether one has exited since the last call.
+    pub(super) fn has_lost_one(&mut self) -> bool {
+        let before = self.pids.len();
+        self.pids.retain(|pid| is_alive(*pid));
+        self.pids.len() < before
+    }
+
+    pub(super) fn has_survivor(&self) -> bool {
+        self.includes_own || !self.pids.is_empty()
+    }
+}
+
+/// True if the kernel does not say, because a claim that ends too late would be a false alarm.
+fn may_have_written(pid: i32) -> bool {
+    let counters = std::fs::read_to_string(format!("/proc/{pid}/io")).unwrap_or_default();
+    !counters.lines().any(|line| line == "wchar: 0")
+}

@@ -1,0 +1,414 @@
+//! Waits until a cluster serves, tries its client, and learns its latency. None of it is in the history.
+//!
+//! Like any client, the probe never adds an element twice, because the server may have a unique constraint.
+
+use super::transport::Transport;
+use crate::cluster::context::TICK;
+use chaos_checker::EventType;
+use chaos_client::{Attempt, Completion, Session, Sessions, Todo};
+use chaos_node::behaviour::{Api, Probe, Returns, is_idempotent};
+use chaos_node::{Nanos, NodeId, Op, Reply, SUBMIT, Value};
+use chaos_plan::facts::notes::Exchange;
+use chaos_plan::plan::{PlannedOperation, Timeouts};
+use std::collections::BTreeMap;
+use std::time::Duration;
+use tokio::time::{sleep, timeout};
+
+/// The longest attempt to complete a cluster, since a request may be lost.
+const ATTEMPT: Duration = Duration::from_secs(2);
+/// How long reads may lack an element before another is added.
+const VISIBILITY: Nanos = Nanos::from_secs(2);
+/// A timeout is so many times as long as a response without faults.
+const MARGIN: u64 = 5;
+/// The time that a write is assumed to take if the probe may send none.
+const UNMEASURED_WRITE: Nanos = Nanos::from_secs(1);
+const UNAUTHORIZED: u16 = 401;
+const UNAVAILABLE: u16 = 503;
+/// The least time for which that status is retried. A server may create its first account after it listens.
+const ACCOUNT_DELAY: Nanos = Nanos::from_secs(5);
+/// Further elements count down from here. Those of clients count up from 1.
+const SPARE_ELEMENTS: u32 = 1_000_000;
+
+/// A cluster whose boot is over.
+#[derive(Clone, Copy, Debug)]
+pub struct Served {
+    /// With timeouts that suit it.
+    pub sessions: Sessions,
+    /// How long a read takes without faults, if that was measured.
+    pub read_time: Nanos,
+    pub writes: ProbeWrites,
+    /// Whether a fault has hit the boot, and the driver must still wait for the first response.
+    pub is_pending: bool,
+}
+
+/// What the second probe of an exact run must know about the writes of the first.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct ProbeWrites {
+    /// How many elements may have been added.
+    elements: u32,
+    latency: Nanos,
+    /// The timeout that a `submit` needs. Only the first probe sends one.
+    submit_timeout: Nanos,
+}
+
+pub(super) struct Prober<'a> {
+    transport: &'a mut Transport,
+    session: Session,
+    sessions: Sessions,
+    adapts_timeouts: bool,
+    /// When it gives up.
+    until: Nanos,
+    /// How long the last attempt took.
+    latency: Nanos,
+    /// How long the slowest response took.
+    slowest: Nanos,
+    writes: ProbeWrites,
+    /// The last error of a connection or a node. It says more than a timeout after it.
+    error: Option<String>,
+    /// By node, since the last success. That of the leader may be the only one that shows which rule is missing.
+    unexplained: BTreeMap<NodeId, String>,
+    /// Since when all responses have been 401.
+    unauthorized: Option<Nanos>,
+    /// That of the last HTTP response.
+    status: Option<u16>,
+    has_succeeded: bool,
+}
+
+impl<'a> Prober<'a> {
+    /// It has the time of a boot, from `since`.
+    pub(super) fn new(
+        transport: &'a mut Transport,
+        sessions: Sessions,
+        since: Nanos,
+    ) -> Prober<'a> {
+        let (spec, launcher) = (&transport.site.spec, &transport.launcher);
+        Prober {
+            session: sessions.open(spec.probe),
+            adapts_timeouts: launcher.probing().adapts_timeouts
+                && spec.sessions.timeouts == Timeouts::DEFAULT,
+            until: since + launcher.software().habits().boot_timeout,
+            latency: Nanos::ZERO,
+            slowest: Nanos::ZERO,
+            writes: ProbeWrites::default(),
+            error: None,
+            unexplained: BTreeMap::new(),
+            unauthorized: None,
+            status: None,
+            has_succeeded: false,
+            sessions,
+            transport,
+        }
+    }
+
+    /// Gives it the time of a boot again.
+    pub(super) fn restart(&mut self) {
+        self.until = self.now() + self.transport.launcher.software().habits().boot_timeout;
+    }
+
+    pub(super) fn has_succeeded(&self) -> bool {
+        self.has_succeeded
+    }
+
+    pub(super) fn is_unavailable(&self) -> bool {
+        self.status == Some(UNAVAILABLE)
+    }
+
+    /// Does what a new cluster needs before it can serve, such as joining its nodes.
+    pub(super) async fn complete(&mut self) -> Result<(), String> {
+        let (site, launcher) = (self.transport.site.clone(), self.transport.launcher.clone());
+        while !matches!(timeout(ATTEMPT, launcher.software().complete(&site)).await, Ok(Ok(true))) {
+            self.pause().await.ok_or("it was never complete")?;
+        }
+        Ok(())
+    }
+
+    /// The error says why the cluster did not serve.
+    pub(super) async fn serves(&mut self, earlier: Option<ProbeWrites>) -> Result<Served, String> {
+        let (site, launcher) = (self.transport.site.clone(), self.transport.launcher.clone());
+        let probing = launcher.probing();
+        self.writes = earlier.unwrap_or(self.writes);
+        self.read().await?;
+        // The first `confirm` includes a `submit`, which may be much slower than any read.
+        let submits = site.spec.reads.first().is_some_and(|it| it.op.f == SUBMIT.read);
+        if submits && self.slowest * 2 > Timeouts::DEFAULT.attempt {
+            self.writes.submit_timeout = self.writes.submit_timeout.max(self.slowest * 2);
+        }
+        for read in site.spec.reads.iter().filter(|_| probing.creates_keys) {
+            self.insist(read).await?;
+        }
+        // The cluster serves, so the rest has its own time.
+        self.restart();
+        self.writes.latency = match probing.write.zip(site.spec.reads.first()) {
+            Some(_) if site.spec.starts_empty => UNMEASURED_WRITE,
+            Some((probe, read)) if earlier.is_some() && self.has_elements(read) => {
+                self.time_addition(probe, read).await
+            }
+            Some((probe, read)) => self.read_back(probe, read, probing.hint).await?,
+            None => Nanos::ZERO,
+        };
+        let read_time = if probing.adapts_timeouts { self.read().await? } else { Nanos::ZERO };
+        if self.adapts_timeouts {
+            let ProbeWrites { latency, submit_timeout, .. } = self.writes;
+            self.sessions.timeouts = timeouts(submit_timeout.max(read_time.max(latency) * MARGIN));
+        }
+        Ok(Served { sessions: self.sessions, read_time, writes: self.writes, is_pending: false })
+    }
+
+    /// Reads the first key. Returns how long the response took.
+    pub(super) async fn read(&mut self) -> Result<Nanos, String> {
+        if let Some(read) = self.transport.site.clone().spec.reads.first() {
+            self.insist(read).await?;
+        }
+        Ok(self.latency)
+    }
+
+    /// Writes a value and reads it back. Returns how long the write took.
+    async fn read_back(
+        &mut self,
+        probe: Probe,
+        read: &PlannedOperation,
+        hint: &str,
+    ) -> Result<Nanos, String> {
+        let (mut acknowledged, mut took, mut next_write) = (Vec::new(), Nanos::ZERO, Nanos::ZERO);
+        loop {
+            if acknowledged.is_empty() || self.now() >= next_write {
+                acknowledged.push(self.write(probe, read).await?);
+                took = self.latency;
+                // Reads may lag, and a list may have room for only a few elements.
+                if self.has_elements(read) {
+                    next_write = self.now() + VISIBILITY;
+                }
+            }
+            let found = self.insist(&on_own_key(read, &read.op.f, Value::Nil)).await?;
+            let shown = acknowledged.iter().position(|value| (probe.shows)(&found, value));
+            let (value, wrong) = match (shown, probe.undo) {
+                (None, _) => (acknowledged[0].clone(), format!("`{}` returned {found}", read.op.f)),
+                (Some(_), None) => return Ok(took),
+                (Some(index), Some(undo)) => {
+                    let value = acknowledged.remove(index);
+                    if self.insist(&on_own_key(read, undo, value.clone())).await?
+                        != Value::Bool(false)
+                    {
+                        return Ok(took);
+                    }
+                    (value, format!("`{undo}` found nothing"))
+                }
+            };
+            if self.pause().await.is_none() {
+                let last = self.transport.transcript.take().map(|(_, (request, response))| {
+                    format!(" ({})", Exchange { event: 0, request, response })
+                });
+                let json = found.as_text().and_then(|text| serde_json::from_str(text).ok());
+                let hint = match json.and_then(|json| pointer_to(&json, &value.plain())) {
+                    Some(pointer) => format!(
+                        " The response has that value in a field, so add `value: {pointer}` to `client`"
+                    ),
+                    None => hint.to_owned(),
+                };
+                return Err(format!(
+                    "{wrong} after `{}` of {value} was acknowledged: is the client right?{hint}{}",
+                    probe.write,
+                    last.unwrap_or_default()
+                ));
+            }
+        }
+    }
+
+    /// Whether writes add elements to a list, instead of changing one value.
+    fn has_elements(&self, read: &PlannedOperation) -> bool {
+        let profile = self.transport.launcher.software().habits().profile;
+        Api::of(&profile).returns(&read.op.f) == Some(Returns::Texts)
+    }
+
+    fn next_write(&self, probe: Probe, read: &PlannedOperation) -> PlannedOperation {
+        let value = match self.writes.elements {
+            0 => (probe.value)(),
+            used => Value::Text(SPARE_ELEMENTS.saturating_sub(used).to_string()),
+        };
+        on_own_key(read, probe.write, value)
+    }
+
+    /// Writes until a value is acknowledged, and returns that.
+    async fn write(&mut self, probe: Probe, read: &PlannedOperation) -> Result<Value, String> {
+        loop {
+            let write = self.next_write(probe, read);
+            let done = self.try_once(&write).await;
+            if done.kind != EventType::Fail && self.has_elements(read) {
+                self.writes.elements += 1;
+            }
+            if done.kind == EventType::Ok {
+                return Ok(write.op.value);
+            }
+            self.prepare_retry(done).await?;
+        }
+    }
+
+    /// Measures the latency again. The client is known to work, so the server may refuse this element.
+    async fn time_addition(&mut self, probe: Probe, read: &PlannedOperation) -> Nanos {
+        let (write, before) = (self.next_write(probe, read), self.writes.latency);
+        if self.adapts_timeouts {
+            self.sessions.timeouts = timeouts(self.sessions.timeouts.attempt.max(before) * MARGIN);
+        }
+        if self.try_once(&write).await.kind != EventType::Ok {
+            return before;
+        }
+        let took = self.latency;
+        if let Some(undo) = probe.undo {
+            self.try_once(&on_own_key(read, undo, write.op.value)).await;
+        }
+        took
+    }
+
+    /// Repeats an operation until it succeeds.
+    async fn insist(&mut self, planned: &PlannedOperation) -> Result<Value, String> {
+        loop {
+            let done = self.try_once(planned).await;
+            if done.kind == EventType::Ok {
+                return Ok(done.value);
+            }
+            self.prepare_retry(done).await?;
+        }
+    }
+
+    async fn try_once(&mut self, planned: &PlannedOperation) -> Completion {
+        let habits = self.transport.launcher.software().habits();
+        let once =
+            planned.once || !(habits.deduplicates || is_idempotent(&habits.profile, &planned.op.f));
+        // An object that is created twice may find its name taken.
+        let creates = self.transport.launcher.probing().creates_keys;
+        let planned = &PlannedOperation { once, ..planned.clone() };
+        let patient = self.sessions.timeouts.attempt.max(habits.boot_timeout / 2);
+        let patient = Timeouts { attempt: patient, operation: patient * 2 };
+        self.session.set_timeouts(if creates { patient } else { self.sessions.timeouts });
+        let done = self.operation(planned).await;
+        if done.kind == EventType::Ok {
+            self.unexplained.clear();
+            self.has_succeeded = true;
+        }
+        done
+    }
+
+    /// Waits after an operation that did not succeed. The error says why it is not worth another try.
+    async fn prepare_retry(&mut self, done: Completion) -> Result<(), String> {
+        let habits = self.transport.launcher.software().habits();
+        if self.is_locked_out() || self.pause().await.is_none() {
+            let mut why = done.setback.or(done.error).unwrap_or_default();
+            if let Some(error) = self.error.take().filter(|error| !why.contains(error)) {
+                why += &format!("; before that: {error}");
+            }
+            for (node, response) in &self.unexplained {
+                let said =
+                    response.split_once(&node.to_string()).map_or(response.as_str(), |it| it.1);
+                if !why.contains(said) {
+                    why += &format!("; {response}");
+                }
+            }
+            return Err(why + &self.transport.last_error().unwrap_or_default());
+        }
+        if self.adapts_timeouts && done.kind == EventType::Info {
+            self.sessions.timeouts =
+                timeouts((self.sessions.timeouts.attempt * 3).min(habits.boot_timeout / 3));
+        }
+        Ok(())
+    }
+
+    async fn operation(&mut self, planned: &PlannedOperation) -> Completion {
+        let mut todo = self.session.begin(self.now(), planned);
+        loop {
+            let began = self.now();
+            let attempt = match todo {
+                Todo::Done(done) => return done,
+                Todo::Send { node, request, until } => {
+                    let attempt = self.transport.attempt(node, request, until).await;
+                    self.observe(node, &attempt);
+                    attempt
+                }
+                Todo::Wait { until } => {
+                    // Each further attempt would start a process.
+                    let backoff =
+                        TICK * u64::from(self.transport.failures.borrow().count.min(10).pow(2));
+                    sleep(until.saturating_sub(began).max(backoff).into()).await;
+                    Attempt::Elapsed
+                }
+            };
+            self.latency = self.now().saturating_sub(began);
+            if matches!(
+                attempt,
+                Attempt::Answered(_) | Attempt::Declined(_) | Attempt::Unexplained(_)
+            ) {
+                self.slowest = self.slowest.max(self.latency);
+            }
+            todo = self.session.attempted(self.now(), attempt);
+        }
+    }
+
+    fn observe(&mut self, node: NodeId, attempt: &Attempt) {
+        match attempt {
+            Attempt::Broken { why, .. } => self.error.clone_from(why),
+            Attempt::Answered(Reply::Info(why)) => self.error = Some(why.clone()),
+            Attempt::Elapsed => {}
+            _ => self.error = None,
+        }
+        self.status = self.transport.status.or(self.status);
+        let is_unauthorized = self.transport.status.take() == Some(UNAUTHORIZED);
+        self.unauthorized = match attempt {
+            // The deadline of an operation may cut its last attempt short.
+            Attempt::Elapsed => self.unauthorized,
+            Attempt::Unexplained(_) if is_unauthorized => self.unauthorized.or(Some(self.now())),
+            _ => None,
+        };
+        if let Attempt::Unexplained(response) = attempt {
+            self.unexplained.insert(node, response.clone());
+        }
+    }
+
+    /// Whether the client lacks credentials, so that waiting is futile.
+    pub(super) fn is_locked_out(&self) -> bool {
+        let allowed =
+            ACCOUNT_DELAY.max(self.transport.launcher.software().habits().boot_timeout / 6);
+        self.unauthorized.is_some_and(|since| self.now() > since + allowed)
+    }
+
+    /// Waits before the next try. None if the time is over.
+    async fn pause(&self) -> Option<()> {
+        (self.now() < self.until).then(|| sleep(TICK.into()))?.await;
+        Some(())
+    }
+
+    fn now(&self) -> Nanos {
+        self.transport.site.arena.now()
+    }
+}
+
+fn on_own_key(read: &PlannedOperation, f: &str, value: Value) -> PlannedOperation {
+    PlannedOperation {
+        op: Op { f: f.to_owned(), key: Value::from(Probe::KEY), value },
+        ..read.clone()
+    }
+}
+
+/// The default timeouts, or longer ones for an attempt of this time.
+fn timeouts(attempt: Nanos) -> Timeouts {
+    let least = Timeouts::DEFAULT;
+    Timeouts { attempt: attempt.max(least.attempt), operation: (attempt * 3).max(least.operation) }
+}
+
+/// The JSON pointer of a field with this value.
+fn pointer_to(json: &serde_json::Value, value: &str) -> Option<String> {
+    let fields: Vec<(String, _)> = match json {
+        serde_json::Value::Object(fields) => fields
+            .iter()
+            .map(|(name, field)| (name.replace('~', "~0").replace('/', "~1"), field))
+            .collect(),
+        serde_json::Value::Array(items) => {
+            (0..).map(|index: usize| index.to_string()).zip(items).collect()
+        }
+        _ => return None,
+    };
+    fields.into_iter().find_map(|(name, field)| {
+        let is_value = field.as_str() == Some(value)
+            || field.as_i64().is_some_and(|number| number.to_string() == value);
+        let rest = if is_value { String::new() } else { pointer_to(field, value)? };
+        Some(format!("/{name}{rest}"))
+    })
+}

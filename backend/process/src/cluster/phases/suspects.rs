@@ -1,0 +1,73 @@
+//! Names the nodes that may be why a cluster does not serve. Clients often see only the error of a proxy.
+
+use super::slow_start::is_awaited;
+use super::template::listens;
+use crate::cluster::nodes::Node;
+use crate::cluster::state::Cluster;
+use chaos_node::Nanos;
+use chaos_plan::crash_reports::{STILL_RUNNING, first_error, without_colours};
+use chaos_plan::diagnostic::Diagnostic;
+use chaos_run::driver::Driver;
+
+/// How much of a log is quoted. Lines stay whole, because a part of a secret would not be hidden.
+const LINES: usize = 2;
+
+/// Records each node that has exited, does not listen, or has an error near the end of its log.
+pub(super) fn report(cluster: &mut Cluster) {
+    report_since(cluster, Nanos::ZERO);
+}
+
+/// An error from before the last success has not kept the cluster from serving.
+fn report_since(cluster: &mut Cluster, last_success: Nanos) {
+    let target = &cluster.context.site.spec.target;
+    if target.server.is_none() {
+        return;
+    }
+    let names = target.names();
+    let describe = |node: &Node| {
+        Some(format!("{} {}", names.of(node.id), symptom(cluster, node, last_success)?))
+    };
+    let nodes: Vec<_> = cluster.nodes.iter().filter_map(describe).collect();
+    if !nodes.is_empty() {
+        cluster.diagnose(Diagnostic::SuspectNodes { nodes });
+    }
+}
+
+/// The same after the faults. A crash or an earlier violation is a finding that names its node.
+pub(super) fn report_if_down(cluster: &mut Cluster, driver: &Driver<'_>, last_success: Nanos) {
+    if driver.has_not_recovered() && !cluster.has_crashed() && !cluster.overtime.is_cancelled() {
+        report_since(cluster, last_success);
+    }
+}
+
+fn symptom(cluster: &Cluster, node: &Node, last_success: Nanos) -> Option<String> {
+    let (service, log) = (node.service.as_ref(), node.last_words());
+    if node.starts() == 0 || service.is_some_and(|service| service.is_done) {
+        return None;
+    }
+    // The output of a step of `setup` is in the reason already.
+    let of_setup = format!("[{}]", super::setup::COMMAND);
+    let counts = |line: &&str| !line.trim().is_empty() && !line.starts_with(&of_setup);
+    let lines: Vec<_> = log.lines().filter(counts).collect();
+    let recent = log.lines().rev().take(node.output.lines_since(last_success)).filter(counts);
+    let older = lines.len() - recent.count();
+    let error = (older..lines.len()).rfind(|index| first_error(lines[*index], &[]).is_some());
+    let needs_port = service
+        .map_or_else(|| is_awaited(cluster, node), |service| !service.baseline.ports.is_empty());
+    let quote = |index: usize| format!("`{}`", without_colours(lines[index]).trim());
+    let state = match node.crashed() {
+        Some(crash) if crash.status != STILL_RUNNING => format!("exited ({})", crash.status),
+        _ if needs_port && !listens(node) => "listens on no TCP port".to_owned(),
+        // The last lines of a node that runs on say nothing about its error.
+        None => return error.map(|index| format!("logged an error: {}", quote(index))),
+        Some(_) => "logged an error".to_owned(),
+    };
+    let tail = lines.len().saturating_sub(LINES);
+    let shown = error.filter(|error| *error < tail).into_iter().chain(tail..lines.len());
+    let mut quotes = Vec::from_iter(shown.map(quote));
+    quotes.dedup();
+    Some(match quotes[..] {
+        [] => format!("{state}, and printed nothing"),
+        _ => format!("{state}: {}", quotes.join(", ")),
+    })
+}
