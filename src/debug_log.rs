@@ -45,7 +45,7 @@ pub(crate) fn start() {
 /// A filter that names only chaos would hide all lines of a program that inherits it.
 #[cfg(backend)]
 fn separate(ours: &str, others: &str) {
-    use chaos_backend_sys::process::{remove_env, set_env};
+    use crate::platform::{remove_env, set_env};
     // It fails only in a program that embeds chaos and has threads, which cannot start clusters either.
     let _ = set_env([(OWN_VARIABLE, ours), (VARIABLE, others)]);
     if others.is_empty() {

@@ -33,6 +33,7 @@ pub mod report;
 mod secrets;
 #[cfg(backend)]
 pub mod server;
+mod shell;
 #[doc(hidden)]
 pub mod targets;
 #[cfg(backend)]

@@ -29,7 +29,7 @@ mod store;
 mod worlds;
 
 pub use config::changes::{Changes, Inputs};
-pub use config::options::{CampaignOptions, quoted};
+pub use config::options::CampaignOptions;
 pub use config::regressions::keep as keep_regression;
 pub use config::replay_command::ReplayCommand;
 #[cfg(backend)]

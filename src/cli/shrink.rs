@@ -5,12 +5,13 @@ use super::exit::{Blame, ExitCode, Failure};
 use super::say::{complain, say};
 use crate::campaign::{
     ReplayCommand, TrialWorld, WorldNeeds, conclude, folders, interrupt_on_signals,
-    keep_regression, quoted, workloads,
+    keep_regression, workloads,
 };
 use crate::record::CampaignEvent;
 use crate::record::{Rate, SavedFinding};
 use crate::report::folder;
 use crate::report::reproducer::Reproducer;
+use crate::shell::quoted;
 use anyhow::anyhow;
 use chaos::check::{check, foremost};
 use chaos::experiment::measurement::measure;

@@ -1,4 +1,5 @@
-//! The boundary to the backend and `chaos-host`, which need Linux. No other module names those crates.
+//! The boundary to the crates of the feature `backend`, which need Linux. No other module names them. `backend/os` and
+//! `backend/coverage` are not among them: they build on any Unix, and any module may use them.
 //!
 //! `build.rs` sets `cfg(backend)` on Linux with the default feature `backend`. Then this module is `linux`, and otherwise
 //! `portable`, which has only the simulator. Campaigns call the functions that both have. Modules that need more, such as

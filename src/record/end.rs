@@ -4,6 +4,7 @@ use super::diagnostics::{self, Reported};
 use super::run::{Cause, Control, Remark, RunRecord, ShrunkRun};
 use super::start::{CampaignStart, Regression, SavedFailure, Tried, WorkloadStart};
 use super::totals::{Part, Runs};
+use crate::shell::quoted;
 use chaos::check::{Property, Status, ViolationKind};
 use chaos::diagnostic::{Diagnostic, Severity};
 use chaos::experiment::verification::Verification;
@@ -311,7 +312,7 @@ impl CampaignEnd {
         {
             return None;
         }
-        let folder = shell_escape::unix::escape(saved.folder.to_string_lossy());
+        let folder = quoted(&saved.folder.to_string_lossy());
         let repeated = self.runs.shown().first().and_then(|run| run.trace_hash);
         let verify = Some(format!("chaos replay {folder} --verify"));
         let (why, retry) = match (saved.trace_hash, repeated) {

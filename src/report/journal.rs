@@ -329,8 +329,8 @@ impl Journal {
             (&mut lines).take(MOST_JSON).read_until(b'\n', &mut line).ok()?;
             let run = serde_json::from_slice::<RunRecord>(line.strip_suffix(b"\n")?).ok();
             Some(run.filter(|run| {
-                let turn = start.turn(&run.workload, run.seed);
-                turn.workload < start.workloads.len() && known.insert(turn)
+                let workload = start.position(&run.workload);
+                workload < start.workloads.len() && known.insert((workload, run.seed))
             }))
         }))
     }

@@ -237,7 +237,7 @@ pub fn verdict(of: chaos::check::Status) -> &'static str {
 pub fn resume(end: &CampaignEnd) -> Option<String> {
     let command =
         if end.start.recipe.is_some() { "chaos run" } else { end.start.verify_command.as_ref()? };
-    let folder = crate::campaign::quoted(&end.start.out.to_string_lossy());
+    let folder = crate::shell::quoted(&end.start.out.to_string_lossy());
     end.interrupted.then(|| format!("{command} --resume {folder}"))
 }
 

@@ -146,7 +146,7 @@ impl fmt::Display for MachineOptions {
         match (self.coverage.as_deref(), &self.python_coverage) {
             (Some([]), Some(_)) => f.write_str(" --coverage")?,
             (Some(paths), Some(_)) => {
-                write!(f, " --coverage={}", super::options::quoted(&paths.join(",")))?;
+                write!(f, " --coverage={}", crate::shell::quoted(&paths.join(",")))?;
             }
             _ => {}
         }

@@ -3,6 +3,7 @@
 
 use super::machine::MachineOptions;
 use super::order::Shard;
+use crate::shell::quoted;
 use chaos::world::WorldKind;
 use chaos_node::Nanos;
 use clap::{Args, ValueEnum};
@@ -326,11 +327,6 @@ impl EngineOptions {
     pub fn is_local(&self) -> bool {
         self.on.is_none()
     }
-}
-
-/// The word as a POSIX shell needs it.
-pub fn quoted(word: &str) -> String {
-    shell_escape::unix::escape(word.into()).into_owned()
 }
 
 #[cfg(test)]

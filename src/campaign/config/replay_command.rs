@@ -1,7 +1,8 @@
 //! The command that repeats a run, as it is printed for the user's shell.
 
 use super::machine::MachineOptions;
-use super::options::{WorldOptions, quoted};
+use super::options::WorldOptions;
+use crate::shell::quoted;
 use std::fmt;
 use std::path::Path;
 

@@ -1,11 +1,12 @@
 //! Reads what a command line names: workload files, folders of them, and plans.
 
-use super::options::{CampaignOptions, WorldOptions, quoted};
+use super::options::{CampaignOptions, WorldOptions};
 use super::shipped;
 use crate::campaign::failure::{Blame, Failure};
 use crate::platform;
 use crate::report::file::{MOST_JSON, read as read_file};
 use crate::report::stored::run_in;
+use crate::shell::quoted;
 use anyhow::{Context, anyhow};
 use chaos::plan::{PLAN_VERSION, Plan};
 use chaos::targets::{Project, Targets};

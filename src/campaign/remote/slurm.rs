@@ -4,7 +4,7 @@ use super::agent::Setup;
 use super::call::ask;
 use super::expiry::{Expiry, LEASE};
 use super::{Engine, EngineError, JobState, Jobs, Prospects, last_words};
-use crate::campaign::config::options::quoted;
+use crate::shell::quoted;
 use nix::unistd::getuid;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, OpenOptions};

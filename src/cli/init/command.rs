@@ -1,7 +1,7 @@
 //! The workload of a project that runs as programs of this machine.
 
 use super::{files, read, subfolders};
-use crate::campaign::quoted;
+use crate::shell::quoted;
 use anyhow::Context;
 use regex_lite::Regex;
 use serde_json::{Value, json};

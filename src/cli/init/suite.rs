@@ -5,8 +5,8 @@
 use super::candidate::{Candidate, Check};
 use super::containers::{build, directory, servers};
 use super::{files, read, subfolders};
-use crate::campaign::quoted;
 use crate::platform::compose::{Project, Service, Source};
+use crate::shell::quoted;
 use regex_lite::Regex;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};

@@ -1,7 +1,7 @@
 //! `chaos pack`: writes one file that reproduces an exact run on another machine. `chaos replay` unpacks it.
 
 use super::saved_build::missing;
-use crate::campaign::{folders, quoted, workloads};
+use crate::campaign::{folders, workloads};
 use crate::cli::args::{PackArgs, ReplayArgs};
 use crate::cli::exit::{Blame, ExitCode, Failure};
 use crate::cli::say::{complain, say};
@@ -11,6 +11,7 @@ use crate::platform::exact::pack::{self, EXTENSION, HOST_FILES};
 use crate::platform::image::Store;
 use crate::report::file::write_output;
 use crate::report::folder::{read_origin, read_without_messages};
+use crate::shell::quoted;
 use anyhow::{Context, anyhow};
 use chaos::plan::server::ServerPlan;
 use chaos::story::words::count;

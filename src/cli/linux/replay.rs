@@ -4,7 +4,7 @@ use super::saved_build::search;
 use super::shell::{User, question};
 use super::test::Variables;
 use crate::campaign::options::WorldOptions;
-use crate::campaign::{WorldNeeds, quoted, workloads};
+use crate::campaign::{WorldNeeds, workloads};
 use crate::cli::args::ReplayArgs;
 use crate::cli::exit::{Blame, ExitCode, Failure};
 use crate::cli::replay::{self, repeat};
@@ -17,6 +17,7 @@ use crate::report::folder::{
     SavedRun, read_environment, read_origin, read_plan, read_without_messages,
 };
 use crate::report::stored::run_in;
+use crate::shell::quoted;
 use anyhow::anyhow;
 use chaos::faults::Trouble;
 use chaos::plan::Plan;

@@ -2,13 +2,14 @@
 
 use super::replay::restore_environment;
 use crate::campaign::options::WorldOptions;
-use crate::campaign::{WorldNeeds, interrupt_on_signals, origin, quoted, workloads};
+use crate::campaign::{WorldNeeds, interrupt_on_signals, origin, workloads};
 use crate::cli::args::{KeepArg, WhyArgs};
 use crate::cli::exit::{Blame, ExitCode, Failure};
 use crate::cli::say::{complain, say};
 use crate::platform::containers;
 use crate::platform::exact::Exact;
 use crate::report::folder::{self, SavedRun};
+use crate::shell::quoted;
 use crate::why::{Finding, Why};
 use anyhow::anyhow;
 use chaos::check::{Status, foremost};

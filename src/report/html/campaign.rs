@@ -4,13 +4,13 @@
 use super::counterexample::percent;
 use super::coverage::{faults, marks, own_tests, properties};
 use super::{Stage, findings, href, page, place, with_code};
-use crate::campaign::quoted;
 use crate::record::{
     CampaignEnd, CampaignStart, Expectation, RunRecord, Runs, Status, Tally, WorkloadStart,
 };
 use crate::report::folder::PAGE;
 use crate::report::regressions::REGRESSIONS;
 use crate::report::{recoveries, words};
+use crate::shell::quoted;
 use chaos::diagnostic::{Diagnostic, Severity};
 use chaos::text;
 use chaos_node::Nanos;

@@ -3,12 +3,12 @@
 use super::cases::own_tests;
 use super::findings::findings;
 use super::passed;
-use crate::campaign::quoted;
 use crate::record::{
     CampaignEnd, Expectation, FaultCounts, FixVerdict, NotReproduced, OperationCounts, Recurrence,
     RunRecord, Spans, State, Status, Tally, TotalCosts, WorkloadStart,
 };
 use crate::report::{checks, recoveries, search, words};
+use crate::shell::quoted;
 use chaos::check::{Property, ViolationKind};
 use chaos::client::GaveUp;
 use chaos::diagnostic::{Diagnostic, Severity};

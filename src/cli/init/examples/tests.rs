@@ -295,7 +295,7 @@ proptest! {
 
     #[test]
     fn a_quoted_body_stays_as_it_is(body in "[!-~é][ -~\né]{0,9}[!-~]") {
-        let command = format!("curl a --data-raw {}", crate::campaign::quoted(&body));
+        let command = format!("curl a --data-raw {}", crate::shell::quoted(&body));
         prop_assert_eq!(&parse(&command).remove(0).unwrap().body, &body);
     }
 

@@ -6,14 +6,15 @@
 
 use super::build::{Build, read_by_cargo};
 use super::{cache, go_logs};
-use crate::campaign::{Blame, Failure, quoted};
+use crate::campaign::{Blame, Failure};
 use crate::cli::ExitCode;
 use crate::cli::args::CaptureArgs;
 use crate::cli::say::complain;
 use crate::platform::process::find_program;
+use crate::platform::test_output::{PACKAGE_HEADING, target};
+use crate::shell::quoted;
 use anyhow::{Context, anyhow};
 use chaos::plan::template::ONLY_TEST;
-use chaos_backend_formats::test_output::{PACKAGE_HEADING, target};
 use chaos_node::Nanos;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};

@@ -2,7 +2,7 @@
 //!
 //! The sources are read when the tests are compiled, so that a later edit does not affect a saved run.
 
-use chaos_backend_formats::test_output::GO_LOGS;
+use crate::platform::test_output::GO_LOGS;
 use std::fmt::Write;
 use std::fs;
 use std::path::Path;

@@ -1,11 +1,11 @@
 //! The environment of a test command: what it inherits from the shell, and what `--env` adds.
 
 use crate::cli::exit::{Blame, Failure};
+use crate::platform::set_env;
+use crate::platform::test_output::REPORTERS;
 use crate::secrets::is_secret;
 use anyhow::anyhow;
 use chaos::secret_names::in_variable;
-use chaos_backend_formats::test_output::REPORTERS;
-use chaos_backend_sys::process::set_env;
 use std::collections::{BTreeMap, BTreeSet};
 use std::env;
 
