@@ -11,7 +11,7 @@ mod machine;
 mod run;
 mod search;
 pub(crate) mod sources;
-mod story;
+mod story_section;
 #[cfg(backend)]
 mod why;
 

@@ -104,7 +104,7 @@ pub fn run_page(run: &Run<'_>) -> String {
     };
     let content = html! {
         (header(run, violation, story.is_some()))
-        @if let Some(story) = &story { (super::story::section(story, &data)) }
+        @if let Some(story) = &story { (super::story_section::section(story, &data)) }
         (reproduction(run))
         @if let (Some(violation), true) = (violation, has_cluster) {
             (counterexample(run, violation, &operations))
@@ -216,7 +216,7 @@ fn header(run: &Run<'_>, violation: Option<&Violation>, has_story: bool) -> Html
                     " · mutant " (text::one_line(mutant))
                 }
             }
-            h1 { @if has_story { a href={ "#" (super::story::VIOLATION) } { (title) } } @else { (title) } }
+            h1 { @if has_story { a href={ "#" (super::story_section::VIOLATION) } { (title) } } @else { (title) } }
             @if failure.is_some() { p { (with_code(&headline)) } }
             @if let Some(excused) = Excused::of(run.plan, run.execution) {
                 p.demands { "This run " (with_code(&excused.note().to_string())) "." }
