@@ -88,7 +88,7 @@ pub struct CampaignOptions {
     /// Seed of the first run; each following run adds 1 [default: random]
     #[arg(long)]
     pub seed: Option<u64>,
-    /// Run only random seeds, without the list of situations, the sweep, patterns, and faults during startup or at I/O points
+    /// Run only random seeds, without the list of situations, the sweep, fault sequences, and faults during startup or at I/O points
     #[arg(long)]
     #[serde(default = "was_random", skip_serializing_if = "Clone::clone")]
     pub random: bool,
