@@ -165,7 +165,7 @@ impl Campaign {
     ) {
         let (spec, options) = (&self.spec, &self.spec.options.world);
         let examiner = Examiner { spec, world, options, targets, interrupt, resumed };
-        let is_search = matches!(spec.source, Source::Workloads(_));
+        let is_search = matches!(spec.source, Source::Search(_));
         if !is_search && !results.so_far().has_met_failure() {
             return;
         }
@@ -211,7 +211,7 @@ impl Campaign {
             jobs: self.spec.options.jobs,
             run_timeout: self.spec.options.run_timeout.map(Duration::from),
             systems: self.spec.source.systems(),
-            sizes: self.spec.sizes(),
+            sizes: self.spec.source.sizes(),
         };
         self.spec.start.versions.extend(platform::versions(&needs, targets));
         let warnings = platform::warnings(&needs, targets);
@@ -235,7 +235,7 @@ impl Campaign {
             diagnostics.extend(world.warning().map(|detail| Diagnostic::NoNamespaces { detail }));
             diagnostics.extend(throttled.map(|detail| Diagnostic::Throttled { detail }));
         }
-        self.spec.start.set_diagnostics(diagnostics);
+        self.spec.start.diagnostics = diagnostics;
         self.spec.start.marks = coverage::marks(&self.spec.source.systems(), targets);
         Ok(world)
     }

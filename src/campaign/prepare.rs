@@ -14,15 +14,17 @@ use super::remote::Inputs;
 use super::remote::expiry::LEASE;
 use super::{Campaign, remote};
 use crate::platform;
-use crate::record::{CampaignStart, SavedFailure, SavedFinding};
+use crate::record::{CampaignKind, CampaignStart, SavedFailure, SavedFinding, VerificationStart};
 use crate::report::folder::read_failure;
 use crate::report::{Journal, begun, is_running};
 use anyhow::anyhow;
+#[cfg(backend)]
 use chaos::diagnostic::Diagnostic;
 use chaos::plan::Plan;
 use chaos::targets::Targets;
 use chaos::workload::{Sampling, Workload};
 use std::collections::{BTreeMap, BTreeSet};
+use std::fs::File;
 use std::num::NonZeroU64;
 use std::path::{Path, PathBuf};
 use std::thread;
@@ -70,12 +72,11 @@ impl Campaign {
         let start = CampaignStart {
             workload: name(&saved.options, &loaded),
             seed,
-            regressions,
-            recipe: Some(serde_json::to_value(&saved).usage()?),
+            kind: saved.search(&regressions)?,
             ..CampaignStart::default()
         };
         let files = saved.files();
-        let source = Source::Workloads(loaded);
+        let source = Source::Search(loaded);
         Ok(Campaign::of(saved.options, source, files, start, BTreeSet::new()))
     }
 
@@ -125,16 +126,14 @@ impl Campaign {
         if !saved.options.engine.is_local() {
             saved.keep_projects(&loaded, targets)?;
         }
-        let recipe = Some(serde_json::to_value(&saved).usage()?);
-        let (source, files) = (Source::Workloads(loaded), saved.files());
-        let start = CampaignStart { out, recipe, ..journal.start.clone() };
+        let kind = saved.search(journal.start.regressions())?;
+        let (source, files) = (Source::Search(loaded), saved.files());
+        let start = CampaignStart { out, kind, ..journal.start.clone() };
         if !saved.options.engine.is_local() {
             // The journals of the shards have all runs.
             return Ok(Campaign::of(saved.options, source, files, start, BTreeSet::new()));
         }
-        journal.require_violations().usage()?;
-        let done = journal.runs().unavailable()?;
-        let done = done.map(|run| journal.start.turn(&run.workload, run.seed)).collect();
+        let done = finished_turns(&journal)?;
         let campaign = Campaign::of(saved.options, source, files, start, done);
         Ok(Campaign { resumed: Some((journal, file)), ..campaign })
     }
@@ -177,22 +176,24 @@ impl Campaign {
         };
         // A job starts in the directory that its cluster gives it.
         let mut saved = SavedOptions { options, workloads, sampling, overtime, origin: None };
-        let recipe = Some(serde_json::to_value(&saved).usage()?);
+        let kind = saved.search(start.regressions())?;
         let mut loaded = saved.load(targets)?;
         saved.pin(&mut loaded)?;
-        let (source, files) = (Source::Workloads(loaded), saved.files());
-        let start = CampaignStart { out, recipe, ..start };
+        let (source, files) = (Source::Search(loaded), saved.files());
+        let start = CampaignStart { out, kind, ..start };
         Ok(Campaign::of(saved.options, source, files, start, BTreeSet::new()))
     }
 
-    /// Repeats a plan as often as the options say. `changes` are those of a saved exact run's inputs.
+    /// Repeats a plan as often as the options say. `changes` lists how the inputs of a saved exact run differ now.
     pub fn replay(plan: Plan, options: CampaignOptions, changes: Option<Vec<String>>) -> Campaign {
-        let (start, files) = (start_of_replay(&plan, &options, changes), options.workloads.clone());
-        Campaign::of(options, Source::Plan(Box::new(plan)), files, start, BTreeSet::new())
+        let failure = saved_failure(&plan, &options, changes);
+        let start = start_of_replay(&plan, CampaignKind::Replay { failure });
+        let files = options.workloads.clone();
+        Campaign::of(options, Source::Replay(Box::new(plan)), files, start, BTreeSet::new())
     }
 
-    /// Its first run is the counterexample, and `options.runs` are the new runs after it. `resumed` is the folder of
-    /// an interrupted verification.
+    /// Verifies the fix of a finding. The first run is the counterexample `plan`, and `options.runs` counts the new runs
+    /// after it. `resumed` is the folder of an interrupted verification.
     pub fn verification(
         plan: Plan,
         (finding, changes): (SavedFinding, &Changes),
@@ -200,70 +201,41 @@ impl Campaign {
         resumed: Option<&Path>,
         targets: &Targets,
     ) -> Result<Campaign, Failure> {
-        let mut surroundings = Surroundings::of(&finding, &plan, &options, targets)?;
-        surroundings.objection = changes.objection();
-        let mut start = CampaignStart {
-            verifies: Some(Box::new(finding)),
-            changes: changes.all(),
-            ..start_of_replay(&plan, &options, None)
-        };
-        let (mut runs, mut done, mut journal) = (NonZeroU64::MIN, BTreeSet::new(), None);
-        if let Some(folder) = resumed {
-            let (earlier, _) = journal.insert(Journal::open(folder).usage()?);
-            if (&earlier.start.verifies, earlier.start.seed) != (&start.verifies, start.seed) {
-                return Err(anyhow!(
-                    "{}: this is not a verification of that counterexample",
-                    folder.display()
-                ))
-                .usage();
-            }
-            if earlier.ended {
-                return Err(anyhow!("{}: this verification has ended: leave out --resume to verify your present code", folder.display())).usage();
-            }
-            earlier.require_violations().usage()?;
-            done.extend(
-                earlier
-                    .runs()
-                    .unavailable()?
-                    .map(|run| earlier.start.turn(&run.workload, run.seed)),
-            );
+        let mut surroundings = Surroundings::of((&finding, changes), &plan, &options, targets)?;
+        let journal = resumed.map(|folder| reopen(folder, &finding, &plan)).transpose()?;
+        let (mut runs, mut done, mut recipe) = (NonZeroU64::MIN, BTreeSet::new(), None);
+        if let Some((earlier, _)) = &journal {
+            done = finished_turns(earlier)?;
             surroundings.earlier = earlier.verification.clone().unwrap_or_default();
-            options.runs = earlier
-                .start
-                .runs
-                .and_then(|runs| NonZeroU64::new(runs.saturating_sub(1)))
-                .map(RunCount::Fixed);
-            start.out = folder.to_owned();
+            let new_runs = earlier.start.runs.map(|runs| runs.saturating_sub(1));
+            options.runs = new_runs.and_then(NonZeroU64::new).map(RunCount::Fixed);
         }
         if let Some(search) = &surroundings.search {
             runs = runs.saturating_add(
                 options.runs.and(options.fixed_runs()).unwrap_or(search.default_count),
             );
             options.random = search.saved.options.random;
-            start.inherited_recipe = Some(serde_json::to_value(&search.saved).usage()?);
+            recipe = Some(serde_json::to_value(&search.saved).usage()?);
         }
-        start.verify_command = options.workloads.first().map(|folder| {
-            format!("{} --verify", super::ReplayCommand::of_folder(folder, &options.world))
-        });
+        let verification = VerificationStart {
+            finding,
+            failure: saved_failure(&plan, &options, None),
+            changes: changes.all(),
+            trials: surroundings.claim(&plan).trials(options.world.kind()),
+            recipe,
+            command: options.workloads.first().map(|folder| {
+                format!("{} --verify", super::ReplayCommand::of_folder(folder, &options.world))
+            }),
+        };
+        let start = CampaignStart {
+            out: resumed.map_or_default(Path::to_owned),
+            ..start_of_replay(&plan, CampaignKind::Verification(Box::new(verification)))
+        };
         let files = options.workloads.clone();
         let options =
             CampaignOptions { runs: Some(RunCount::Fixed(runs)), fail_fast: true, ..options };
-        let mut campaign = Campaign::of(options, Source::Plan(Box::new(plan)), files, start, done);
-        let workload = &mut campaign.spec.start.workloads[0];
-        workload.accepted = std::mem::take(&mut surroundings.accepted);
-        workload.diagnostics.extend(surroundings.remark.take());
-        match &surroundings.search {
-            Some(search) => workload.faults.extend(search.workload.fault_names()),
-            None => workload.diagnostics.extend([Diagnostic::NoNewRuns]),
-        }
-        campaign.spec.surroundings = surroundings;
-        let spec = &mut campaign.spec;
-        if let Source::Plan(plan) = &spec.source
-            && let Some((_, claim)) = spec.claim(plan)
-        {
-            spec.start.verifying_trials = claim.trials(spec.options.world.kind());
-        }
-        Ok(Campaign { resumed: journal, ..campaign })
+        let source = Source::Verification(Box::new(plan), Box::new(surroundings));
+        Ok(Campaign { resumed: journal, ..Campaign::of(options, source, files, start, done) })
     }
 
     fn of(
@@ -282,25 +254,46 @@ impl Campaign {
             CampaignStart { workloads, deny_warnings: options.report.deny_warnings, ..start };
         let order = start.order(&options, done);
         start.runs = order.total();
-        let (sharers, surroundings) = (BTreeMap::new(), Surroundings::default());
-        let began = SystemTime::now();
-        let spec = Spec { options, source, files, start, order, sharers, surroundings, began };
+        let (sharers, began) = (BTreeMap::new(), SystemTime::now());
+        let spec = Spec { options, source, files, start, order, sharers, began };
         Campaign { spec, resumed: None, whole: None }
     }
 }
 
-fn start_of_replay(
+fn start_of_replay(plan: &Plan, kind: CampaignKind) -> CampaignStart {
+    let workload = format!("replay-{}", plan.workload);
+    CampaignStart { workload, seed: plan.id(), kind, ..CampaignStart::default() }
+}
+
+/// How the run in the folder on the command line failed, if it did.
+fn saved_failure(
     plan: &Plan,
     options: &CampaignOptions,
     changes: Option<Vec<String>>,
-) -> CampaignStart {
-    let saved = options.workloads.first().and_then(|folder| read_failure(folder, plan));
-    CampaignStart {
-        workload: format!("replay-{}", plan.workload),
-        seed: plan.id(),
-        repeats: saved.map(|saved| Box::new(SavedFailure { changes, ..saved })),
-        ..CampaignStart::default()
+) -> Option<Box<SavedFailure>> {
+    let saved = read_failure(options.workloads.first()?, plan)?;
+    Some(Box::new(SavedFailure { changes, ..saved }))
+}
+
+/// Opens the journal of an interrupted verification, which must be about this finding and this counterexample.
+fn reopen(folder: &Path, finding: &SavedFinding, plan: &Plan) -> Result<(Journal, File), Failure> {
+    let (journal, file) = Journal::open(folder).usage()?;
+    let folder = folder.display();
+    if (journal.start.verifies(), journal.start.seed) != (Some(finding), plan.id()) {
+        return Err(anyhow!("{folder}: this is not a verification of that counterexample")).usage();
     }
+    if journal.ended {
+        let advice = "leave out --resume to verify your present code";
+        return Err(anyhow!("{folder}: this verification has ended: {advice}")).usage();
+    }
+    Ok((journal, file))
+}
+
+/// The runs that a resumed campaign need not execute again. Fails if its journal has lost a violation.
+fn finished_turns(journal: &Journal) -> Result<BTreeSet<Turn>, Failure> {
+    journal.require_violations().usage()?;
+    let runs = journal.runs().unavailable()?;
+    Ok(runs.map(|run| journal.start.turn(&run.workload, run.seed)).collect())
 }
 
 /// A campaign has the name of its only workload, or of the folder of all workloads.

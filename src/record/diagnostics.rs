@@ -43,8 +43,9 @@ pub(super) fn all<'a>(
         all.push(Reported { diagnostic, severity, workload, example });
     };
     for diagnostic in start
-        .diagnostics()
-        .into_iter()
+        .diagnostics
+        .iter()
+        .cloned()
         .chain(of_cases(start, runs))
         .chain(always_failing(start, runs))
     {
@@ -70,12 +71,13 @@ pub(super) fn all<'a>(
             // A workload that demonstrates a weakness needs no other evidence than its violation.
             let has_shown = workload.expect.is_some() && part.tally.invalid > 0;
             // A fix may be what hides the fault from clients, and a verification says itself how far it got.
-            if start.verifies.is_some()
+            if start.verifies().is_some()
                 && matches!(diagnostic, Diagnostic::FaultsUnnoticed | Diagnostic::NoRun)
             {
                 continue;
             }
-            if (start.repeats.is_some() || start.verifies.is_some()) && needs_campaign(&diagnostic)
+            if (start.repeats().is_some() || start.verifies().is_some())
+                && needs_campaign(&diagnostic)
             {
                 continue;
             }
@@ -146,7 +148,10 @@ fn of_cases(start: &CampaignStart, runs: &Runs) -> Vec<Diagnostic> {
 fn always_failing(start: &CampaignStart, runs: &Runs) -> Option<Diagnostic> {
     let is_exact_test = WorldKind::named(&start.world) == WorldKind::Exact
         && start.workloads.iter().all(|it| it.test);
-    if !is_exact_test || start.repeats.is_some() || runs.tally.valid > 0 || runs.tally.invalid == 0
+    if !is_exact_test
+        || start.repeats().is_some()
+        || runs.tally.valid > 0
+        || runs.tally.invalid == 0
     {
         return None;
     }
@@ -328,6 +333,7 @@ fn of_faults(workload: &WorkloadStart, part: &Part) -> Option<Diagnostic> {
 #[cfg(test)]
 mod tests {
     use super::Diagnostic;
+    use crate::record::{CampaignKind, VerificationStart};
     use crate::report::sample;
 
     #[test]
@@ -383,14 +389,23 @@ mod tests {
             runs[0].noticed = Some(false);
         });
         assert_eq!(end.diagnostics()[0].diagnostic, Diagnostic::FaultsUnnoticed);
-        end.start.verifies = Some(Box::new(finding));
+        end.start.kind = CampaignKind::Verification(Box::new(VerificationStart {
+            finding,
+            failure: None,
+            changes: Vec::new(),
+            trials: 0,
+            recipe: None,
+            command: None,
+        }));
         assert_eq!(end.diagnostics(), []);
     }
 
     #[test]
     fn the_sentences_that_an_older_release_stored_stay_warnings() {
         let mut end = sample::campaign();
-        end.start.warnings = vec!["of the start".to_owned()];
+        let mut start = serde_json::to_value(&end.start).unwrap();
+        start["warnings"] = serde_json::json!(["of the start"]);
+        end.start = serde_json::from_value(start).unwrap();
         sample::edit(&mut end, |runs| {
             runs.iter_mut().for_each(|run| run.caveats = ["of runs".to_owned()].into());
         });

@@ -228,7 +228,7 @@ impl CampaignEnd {
 
     /// The repeated failures and their results.
     pub fn recurrences(&self) -> Vec<(&Tried, Recurrence)> {
-        let all = self.start.regressions.iter();
+        let all = self.start.regressions().iter();
         all.map(|tried| (tried, self.recurrence(&tried.regression))).collect()
     }
 
@@ -293,7 +293,7 @@ impl CampaignEnd {
 
     /// Whether its seed gives a different plan now, which does not fail in the same way.
     fn is_stale(&self, known: &Regression) -> bool {
-        let tried = self.start.regressions.iter().find(|tried| tried.regression == *known);
+        let tried = self.start.regressions().iter().find(|tried| tried.regression == *known);
         tried.is_some_and(|tried| tried.changed) && self.recurrence(known) != Recurrence::StillFails
     }
 
@@ -302,7 +302,7 @@ impl CampaignEnd {
     /// That does not prove it fixed: the kernel schedules real processes differently each time, and another version
     /// of chaos may have saved the run. So it has an exit code of its own, and the report names the reason.
     pub fn missed(&self) -> Option<NotReproduced<'_>> {
-        let saved = self.start.repeats.as_ref()?;
+        let saved = self.start.repeats()?;
         let verification = self.runs.verification.as_ref();
         if verification.is_some_and(|it| it.is_fixed()) {
             return None;
@@ -356,15 +356,14 @@ impl CampaignEnd {
 
     /// The kind of a saved failure, if runs violated something, but not that.
     pub fn differs(&self) -> Option<&ViolationKind> {
-        let saved = self.start.repeats.as_ref()?;
+        let saved = self.start.repeats()?;
         let first: Vec<_> = self.runs.failures().filter_map(|mut runs| runs.next()).collect();
         let shows_it = |run: &&RunRecord| {
             run.failures().iter().any(|failure| {
                 saved.kind.matches(&failure.kind)
                     || self
                         .start
-                        .verifies
-                        .as_ref()
+                        .verifies()
                         .is_some_and(|finding| finding.signature().recurs_in(failure))
             })
         };
@@ -467,7 +466,8 @@ mod tests {
     fn trying(known: Vec<Regression>, changed: bool) -> CampaignEnd {
         let mut end = sample::campaign();
         let tried = |regression| Tried { regression, changed };
-        end.start.regressions = known.into_iter().map(tried).collect();
+        let regressions = known.into_iter().map(tried).collect();
+        end.start.kind = crate::record::CampaignKind::Search { regressions, recipe: None };
         sample::edit(&mut end, |_| ());
         end
     }

@@ -306,7 +306,7 @@ impl CampaignEnd {
 
     /// The one verdict of `chaos replay --verify`, which all reports print.
     pub fn fix_verdict(&self) -> Option<FixVerdict> {
-        let signature = self.start.verifies.as_ref()?.signature();
+        let signature = self.start.verifies()?.signature();
         let mut failed = self.runs.failures().flatten();
         let recurs = |run: &RunRecord| run.failures().iter().any(|own| signature.recurs_in(own));
         Some(match &self.runs.verification {
@@ -333,7 +333,7 @@ impl CampaignEnd {
 
     /// The counts of `chaos replay --verify`, unless its counterexample decided it.
     pub fn verified(&self) -> Option<(&SavedFinding, &Verification)> {
-        Some((self.start.verifies.as_deref()?, self.runs.verification.as_ref()?))
+        Some((self.start.verifies()?, self.runs.verification.as_ref()?))
     }
 
     /// Whether a verification has met a failure that its counterexample does not show already.

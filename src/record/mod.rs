@@ -1,6 +1,7 @@
 //! The record of a campaign: what it set out to run, each run, the totals, and the conclusions.
 //!
 //! Each file imports only from those before it: `start`, `cases`, `run`, `totals`, `diagnostics`, `end`, `findings`, `event`.
+//! [`stored`] converts the records from and to their files.
 
 pub mod cases;
 mod diagnostics;
@@ -9,6 +10,7 @@ mod event;
 mod findings;
 mod run;
 mod start;
+pub mod stored;
 mod totals;
 
 pub use chaos::check::Status;
@@ -22,6 +24,7 @@ pub use run::{
     Services, ShrunkRun, VictimRoles,
 };
 pub use start::{
-    CampaignStart, Marks, Regression, SavedFailure, SavedFinding, Tried, WorkloadStart,
+    CampaignKind, CampaignStart, Marks, Regression, SavedFailure, SavedFinding, Tried,
+    VerificationStart, WorkloadStart,
 };
 pub use totals::{Cluster, Group, Runs, Spans, Tally, TotalCosts, Verdicts};

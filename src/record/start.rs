@@ -1,5 +1,6 @@
 //! What a campaign sets out to run: workloads, and the failures of earlier campaigns.
 
+use super::stored::StoredStart;
 use chaos::check::{Property, ViolationKind};
 use chaos::diagnostic::{Diagnostic, Severity};
 use chaos::experiment::{Rate, Witness};
@@ -12,8 +13,9 @@ use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
-/// The beginning of a campaign.
+/// All that is known about a campaign before its first run. `campaign.json` has it as a [`StoredStart`].
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(from = "StoredStart", into = "StoredStart")]
 pub struct CampaignStart {
     /// The campaign's name: that of its workload if there is only one.
     pub workload: String,
@@ -21,69 +23,95 @@ pub struct CampaignStart {
     pub workloads: Vec<WorkloadStart>,
     /// The number of runs of all workloads together. None if only time or a failure ends the campaign.
     pub runs: Option<u64>,
-    /// The most runs at once.
+    /// The maximum number of concurrent runs.
     pub jobs: usize,
     /// The first seed of each workload. Each following run adds 1.
     pub seed: u64,
-    /// Where it runs: `simulation`, `processes in network namespaces` or `processes on loopback`.
+    /// The name of the world that executes the runs, such as `simulation` or `processes on loopback`.
     pub world: String,
-    /// The messages of `diagnostics`. Older releases stored only these.
-    pub warnings: Vec<String>,
-    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    /// The diagnostics about the whole campaign, as opposed to one of its workloads.
     pub diagnostics: BTreeSet<Diagnostic>,
-    /// Whether a warning makes the campaign unknown.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    /// Whether a warning makes the campaign's result unknown.
     pub deny_warnings: bool,
     /// The programs under test, as they print their versions.
-    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub versions: BTreeSet<String>,
     /// The folder of the results.
     pub out: PathBuf,
-    /// The marks of each target.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    /// The marks that each target declares, by the target's name.
     pub marks: BTreeMap<String, Marks>,
-    /// Saved failures of earlier campaigns, which run first.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub regressions: Vec<Tried>,
-    /// The saved failure that all runs repeat.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub repeats: Option<Box<SavedFailure>>,
-    /// The finding whose fix they verify.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub verifies: Option<Box<SavedFinding>>,
-    /// What has changed since that finding.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub kind: CampaignKind,
+}
+
+/// What a campaign is for.
+#[derive(Clone, Debug, PartialEq)]
+pub enum CampaignKind {
+    /// `chaos run` or `chaos test`: looks for failures with new plans.
+    Search {
+        /// The failures in `regressions.jsonl`, which run first.
+        regressions: Vec<Tried>,
+        /// The options and the text of the workloads, for `--resume` and `chaos merge`. A merged campaign has none.
+        recipe: Option<serde_json::Value>,
+    },
+    /// `chaos replay`: all runs repeat one plan.
+    Replay {
+        /// How the saved run failed. None if the plan does not come from a failed run.
+        failure: Option<Box<SavedFailure>>,
+    },
+    /// `chaos replay --verify`: tests a fix with the counterexample, and then with new plans.
+    Verification(Box<VerificationStart>),
+}
+
+impl Default for CampaignKind {
+    fn default() -> CampaignKind {
+        CampaignKind::Search { regressions: Vec::new(), recipe: None }
+    }
+}
+
+/// What is known about the verification of a fix before its first run.
+#[derive(Clone, Debug, PartialEq)]
+pub struct VerificationStart {
+    /// The finding that the fix should remove.
+    pub finding: SavedFinding,
+    /// How the saved counterexample failed.
+    pub failure: Option<Box<SavedFailure>>,
+    /// The files and settings that have changed since the failure, each as a clause.
     pub changes: Vec<String>,
-    /// The trials that a right fix takes besides those runs.
-    #[serde(skip)]
-    pub verifying_trials: u64,
-    /// The options and the text of the workloads, for `--resume` and `chaos merge`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    /// The number of trials that a correct fix must pass besides the runs. Only the progress bar needs it, so it is not stored.
+    pub trials: u64,
+    /// The recipe of the search that found the failure, with which this campaign's own findings can be verified.
     pub recipe: Option<serde_json::Value>,
-    /// For a verification, that of the campaign which found the failure. Its own findings are verified with it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub inherited_recipe: Option<serde_json::Value>,
-    /// The command of a verification, without its number of runs.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub verify_command: Option<String>,
+    /// The command line that started the verification, without its number of runs.
+    pub command: Option<String>,
 }
 
 impl CampaignStart {
-    /// What was known about the whole campaign before its first run.
-    pub fn diagnostics(&self) -> BTreeSet<Diagnostic> {
-        match self.diagnostics.is_empty() {
-            true => self
-                .warnings
-                .iter()
-                .map(|text| Diagnostic::OlderRelease { text: text.clone() })
-                .collect(),
-            false => self.diagnostics.clone(),
+    /// The saved failures that a search runs first.
+    pub fn regressions(&self) -> &[Tried] {
+        match &self.kind {
+            CampaignKind::Search { regressions, .. } => regressions,
+            CampaignKind::Replay { .. } | CampaignKind::Verification(_) => &[],
         }
     }
 
-    pub fn set_diagnostics(&mut self, diagnostics: BTreeSet<Diagnostic>) {
-        self.warnings = diagnostics.iter().map(Diagnostic::to_string).collect();
-        self.diagnostics = diagnostics;
+    /// The failure of the saved run that a replay or a verification repeats.
+    pub fn repeats(&self) -> Option<&SavedFailure> {
+        match &self.kind {
+            CampaignKind::Search { .. } => None,
+            CampaignKind::Replay { failure } => failure.as_deref(),
+            CampaignKind::Verification(verification) => verification.failure.as_deref(),
+        }
+    }
+
+    /// The finding whose fix a verification tests.
+    pub fn verifies(&self) -> Option<&SavedFinding> {
+        self.verification().map(|verification| &verification.finding)
+    }
+
+    pub fn verification(&self) -> Option<&VerificationStart> {
+        match &self.kind {
+            CampaignKind::Verification(verification) => Some(verification),
+            CampaignKind::Search { .. } | CampaignKind::Replay { .. } => None,
+        }
     }
 
     /// The severity of a diagnostic of one workload, or of all. A warning is allowed if each of them allows it.

@@ -364,7 +364,9 @@ impl CampaignReport {
             interrupted: end.interrupted,
             resume: words::resume(end),
             fix: end.fix_verdict(),
-            changes: end.start.changes.clone(),
+            changes: start
+                .verification()
+                .map_or_default(|verification| verification.changes.clone()),
             verification: end.fix_evidence(),
             elapsed: end.elapsed.0,
             runs: Counts::of(Some(&end.runs.tally)),

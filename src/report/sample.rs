@@ -73,12 +73,9 @@ pub(crate) fn campaign() -> CampaignEnd {
         jobs: 4,
         seed: 14,
         world: "processes in network namespaces".to_owned(),
-        warnings: Vec::new(),
         versions: Default::default(),
         out: "reports/raft-kv".into(),
         marks: [("raft".to_owned(), marks.into())].into(),
-        regressions: Vec::new(),
-        repeats: None,
         ..CampaignStart::default()
     };
     CampaignEnd {

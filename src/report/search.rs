@@ -42,7 +42,7 @@ pub(super) fn sweep(end: &CampaignEnd) -> Option<String> {
 /// For each feature the number of the run that reached it first, in order, and the number of the last run.
 pub(super) fn discoveries(end: &CampaignEnd) -> (Vec<u64>, u64) {
     let parts = end.start.workloads.iter().filter_map(|it| end.runs.part(&it.name));
-    let is_saved = |id: u64| end.start.regressions.iter().any(|it| it.regression.seed == id);
+    let is_saved = |id: u64| end.start.regressions().iter().any(|it| it.regression.seed == id);
     let number = |id: &u64| {
         if is_saved(*id) { 1 } else { id.wrapping_sub(end.start.seed).saturating_add(1) }
     };

@@ -1,8 +1,8 @@
 //! Phrases about campaigns.
 
 use crate::record::{
-    CampaignEnd, CampaignStart, Control, Finding, Rate, Recurrence, Regression, Reported,
-    RunRecord, ShrunkRun, State, Tally, Tried,
+    CampaignEnd, CampaignKind, Control, Finding, Rate, Recurrence, Regression, Reported, RunRecord,
+    ShrunkRun, State, Tally, Tried, VerificationStart,
 };
 use chaos::check::control::Cause;
 use chaos::diagnostic::Severity;
@@ -113,7 +113,7 @@ pub(super) fn consequences(finding: &Finding<'_>) -> Option<String> {
 }
 
 /// What a verification has found to be different.
-pub(super) fn changes(start: &CampaignStart) -> String {
+pub(super) fn changes(start: &VerificationStart) -> String {
     match &start.changes[..] {
         [] => "No file or setting has changed since the failure.".to_owned(),
         all => format!("Since the failure, {}.", text::one_line(&text::listed(all))),
@@ -235,8 +235,11 @@ pub fn verdict(of: chaos::check::Status) -> &'static str {
 
 /// The command that continues an interrupted campaign or verification.
 pub fn resume(end: &CampaignEnd) -> Option<String> {
-    let command =
-        if end.start.recipe.is_some() { "chaos run" } else { end.start.verify_command.as_ref()? };
+    let command = match &end.start.kind {
+        CampaignKind::Search { recipe: Some(_), .. } => "chaos run",
+        CampaignKind::Verification(verification) => verification.command.as_ref()?,
+        CampaignKind::Search { recipe: None, .. } | CampaignKind::Replay { .. } => return None,
+    };
     let folder = crate::shell::quoted(&end.start.out.to_string_lossy());
     end.interrupted.then(|| format!("{command} --resume {folder}"))
 }

@@ -5,7 +5,7 @@ use super::workloads;
 use super::workloads::WorkloadText;
 use crate::campaign::failure::{Blame, Failure};
 use crate::platform;
-use crate::record::CampaignStart;
+use crate::record::{CampaignKind, CampaignStart, Tried};
 use anyhow::{Context, anyhow};
 use chaos::plan::server::ComposePlan;
 use chaos::targets::Targets;
@@ -32,10 +32,21 @@ pub struct SavedOptions {
 impl SavedOptions {
     /// Reads the options of a campaign from its `campaign.json`.
     pub fn of(start: &CampaignStart, folder: &Path) -> Result<SavedOptions, Failure> {
-        let folder = folder.display();
-        let saved = start.recipe.clone();
-        let saved = saved.ok_or_else(|| anyhow!("{folder}: not a campaign of `chaos run`"));
-        serde_json::from_value(saved.usage()?).with_context(|| format!("{folder}: recipe")).usage()
+        let CampaignKind::Search { recipe: Some(recipe), .. } = &start.kind else {
+            return Err(anyhow!("{}: not a campaign of `chaos run`", folder.display())).usage();
+        };
+        SavedOptions::read(recipe, folder)
+    }
+
+    pub fn read(recipe: &serde_json::Value, folder: &Path) -> Result<SavedOptions, Failure> {
+        let saved = serde_json::from_value(recipe.clone());
+        saved.with_context(|| format!("{}: recipe", folder.display())).usage()
+    }
+
+    /// A search with these options, which starts with these regressions.
+    pub fn search(&self, regressions: &[Tried]) -> Result<CampaignKind, Failure> {
+        let recipe = Some(serde_json::to_value(self).usage()?);
+        Ok(CampaignKind::Search { regressions: regressions.to_vec(), recipe })
     }
 
     pub fn files(&self) -> Vec<PathBuf> {

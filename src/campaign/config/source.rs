@@ -1,19 +1,24 @@
 //! Where the plans of a campaign come from.
 
 use super::options::CampaignOptions;
+use super::verifying::{NewRuns, Surroundings};
 use crate::record::WorkloadStart;
+use chaos::diagnostic::Diagnostic;
 use chaos::plan::{Plan, Property, TargetPlan};
 use chaos::search;
 use chaos::workload::Workload;
 use chaos::workload::possible_gaps;
 use std::collections::BTreeSet;
 
-/// Where plans come from.
+/// The kind of a campaign, with all that it needs to make its plans. [`CampaignKind`](crate::record::CampaignKind) has the
+/// part that reports show.
 pub enum Source {
-    /// Each run draws its plan from a workload and a seed.
-    Workloads(Vec<Workload>),
+    /// Each run gets its plan from a workload and a seed.
+    Search(Vec<Workload>),
     /// All runs repeat one plan.
-    Plan(Box<Plan>),
+    Replay(Box<Plan>),
+    /// The first run repeats the counterexample, and the others get new plans.
+    Verification(Box<Plan>, Box<Surroundings>),
 }
 
 /// Those of the workload, and those that the search adds to the defaults.
@@ -26,10 +31,29 @@ fn fault_names(workload: &Workload, options: &CampaignOptions) -> BTreeSet<Strin
     names
 }
 
+/// The only workload of a replay. It expects no violation, because a replay asks whether one reproduces.
+fn replayed(plan: &Plan) -> WorkloadStart {
+    WorkloadStart {
+        name: plan.workload.clone(),
+        target: plan.target.name.clone(),
+        nodes: BTreeSet::from([plan.nodes]),
+        mutant: plan.target.mutant.clone(),
+        faults: (plan.all_faults().map(|fault| fault.kind()))
+            .chain(plan.script.iter().filter_map(|step| step.act.fault_kind()))
+            .map(str::to_owned)
+            .collect(),
+        clientless: plan.target.is_clientless()
+            && plan.template.is_none()
+            && !plan.target.is_election(),
+        test: plan.target.is_test(),
+        ..WorkloadStart::default()
+    }
+}
+
 impl Source {
     pub fn workloads(&self, options: &CampaignOptions) -> Vec<WorkloadStart> {
         match self {
-            Source::Workloads(workloads) => workloads
+            Source::Search(workloads) => workloads
                 .iter()
                 .map(|own| WorkloadStart {
                     name: own.name.clone(),
@@ -62,44 +86,67 @@ impl Source {
                         .filter(|it| it.0 > 0 && !options.random),
                 })
                 .collect(),
-            // A replay asks whether a violation reproduces, expected or not.
-            Source::Plan(plan) => vec![WorkloadStart {
-                name: plan.workload.clone(),
-                target: plan.target.name.clone(),
-                nodes: BTreeSet::from([plan.nodes]),
-                mutant: plan.target.mutant.clone(),
-                faults: (plan.all_faults().map(|fault| fault.kind()))
-                    .chain(plan.script.iter().filter_map(|step| step.act.fault_kind()))
-                    .map(str::to_owned)
-                    .collect(),
-                clientless: plan.target.is_clientless()
-                    && plan.template.is_none()
-                    && !plan.target.is_election(),
-                test: plan.target.is_test(),
-                ..WorkloadStart::default()
-            }],
+            Source::Replay(plan) => vec![replayed(plan)],
+            Source::Verification(plan, surroundings) => {
+                let mut start = replayed(plan);
+                start.accepted = surroundings.accepted.clone();
+                start.diagnostics.extend(surroundings.remark.clone());
+                match &surroundings.search {
+                    Some(search) => start.faults.extend(search.workload.fault_names()),
+                    None => start.diagnostics.extend([Diagnostic::NoNewRuns]),
+                }
+                vec![start]
+            }
         }
     }
 
     pub fn systems(&self) -> Vec<&TargetPlan> {
         match self {
-            Source::Workloads(workloads) => workloads.iter().map(|own| &own.target).collect(),
-            Source::Plan(plan) => vec![&plan.target],
+            Source::Search(workloads) => workloads.iter().map(|own| &own.target).collect(),
+            Source::Replay(plan) | Source::Verification(plan, _) => vec![&plan.target],
         }
     }
 
+    /// The sizes of all clusters that the campaign may start.
     pub fn sizes(&self) -> BTreeSet<u16> {
+        let mut sizes: BTreeSet<_> = self.searched().iter().flat_map(Workload::sizes).collect();
         match self {
-            Source::Workloads(workloads) => workloads.iter().flat_map(Workload::sizes).collect(),
-            Source::Plan(plan) => BTreeSet::from([plan.nodes]),
+            Source::Search(_) => {}
+            Source::Replay(plan) => sizes.extend([plan.nodes]),
+            Source::Verification(plan, surroundings) => {
+                sizes.extend(surroundings.originals.iter().chain([&**plan]).map(|plan| plan.nodes));
+            }
         }
+        sizes
+    }
+
+    /// The workloads from which new plans are made. A replay has none.
+    pub fn searched(&self) -> &[Workload] {
+        match self {
+            Source::Search(workloads) => workloads,
+            Source::Replay(_) | Source::Verification(..) => {
+                self.new_runs().map_or_default(|runs| std::slice::from_ref(&runs.workload))
+            }
+        }
+    }
+
+    /// The search that follows the counterexample in a verification.
+    pub fn new_runs(&self) -> Option<&NewRuns> {
+        match self {
+            Source::Verification(_, surroundings) => surroundings.search.as_ref(),
+            Source::Search(_) | Source::Replay(_) => None,
+        }
+    }
+
+    pub fn is_verification(&self) -> bool {
+        matches!(self, Source::Verification(..))
     }
 
     /// The seed that a replay of the plan needs on its command line.
     pub fn seed_of(&self, plan: &Plan, options: &CampaignOptions) -> Option<u64> {
         match self {
-            Source::Workloads(_) => Some(plan.seed),
-            Source::Plan(_) => options.seed,
+            Source::Search(_) => Some(plan.seed),
+            Source::Replay(_) | Source::Verification(..) => options.seed,
         }
     }
 }

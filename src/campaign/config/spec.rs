@@ -6,7 +6,7 @@ use super::order::{Order, Shard, Turn};
 use super::regressions;
 use super::source::Source;
 use super::sources::Sources;
-use super::verifying::{NewRuns, Surroundings, use_programs};
+use super::verifying::use_programs;
 use crate::record::{CampaignStart, RunRecord};
 use crate::report::folder::read_plan;
 use chaos::experiment::verification::{Claim, Effort, Verification};
@@ -32,8 +32,6 @@ pub struct Spec {
     pub order: Order,
     /// By workload, how many of its first exact runs share a boot, if that was measured.
     pub sharers: BTreeMap<usize, u64>,
-    /// Empty without `--verify`.
-    pub surroundings: Surroundings,
     /// The programs under test were built before this time.
     pub began: SystemTime,
 }
@@ -43,35 +41,15 @@ impl Spec {
         self.options.fail_fast || self.options.until_fail
     }
 
-    /// The sizes of all clusters that it may start.
-    pub fn sizes(&self) -> BTreeSet<u16> {
-        let originals = self.surroundings.originals.iter().map(|plan| plan.nodes);
-        originals
-            .chain(self.searched().iter().flat_map(Workload::sizes))
-            .chain(self.source.sizes())
-            .collect()
-    }
-
-    /// The workloads from which new plans are made. A plain replay has none.
-    pub fn searched(&self) -> &[Workload] {
-        match (&self.source, &self.surroundings.search) {
-            (Source::Workloads(workloads), _) => workloads,
-            (Source::Plan(_), Some(search)) => std::slice::from_ref(&search.workload),
-            (Source::Plan(_), None) => &[],
-        }
-    }
-
     pub fn context(&self, workload: usize) -> Context {
         let first = match self.options.seed {
             _ if !self.source.systems()[workload].has_containers() => None,
             Some(_) => Some(self.plan(Turn { workload, number: 0 })),
             // A replay repeats its plan as it is.
-            None => {
-                self.surroundings.search.as_ref().map(|_| self.plan(Turn { workload, number: 1 }))
-            }
+            None => self.source.new_runs().map(|_| self.plan(Turn { workload, number: 1 })),
         };
         let start = &self.start.workloads[workload];
-        let loaded = self.searched().get(workload);
+        let loaded = self.source.searched().get(workload);
         Context {
             world: self.options.world.kind(),
             accepted: start.accepted.keys().cloned().collect(),
@@ -83,31 +61,20 @@ impl Spec {
         }
     }
 
-    /// The failure that a plan was saved for, with its title.
+    /// The failure that a plan was saved for, with its title. In a verification, all plans test the same claim.
     pub fn claim(&self, plan: &Plan) -> Option<(String, Claim)> {
-        if let Source::Plan(counterexample) = &self.source {
-            let finding = self.start.verifies.as_ref()?;
-            let claim = Claim {
-                signature: finding.signature(),
-                before: finding.before,
-                witnesses: finding.witnesses.clone(),
-                faults: NeededFaults::of(&finding.id, counterexample),
-                originals: self.surroundings.originals.clone(),
-                new_runs: Vec::new(),
-                earlier: self.surroundings.earlier.clone(),
-                effort: Effort::REQUESTED,
-                points: self.surroundings.points.clone(),
-                objection: self.surroundings.objection.clone(),
-            };
-            return Some((finding.title.clone(), claim));
+        match &self.source {
+            Source::Search(workloads) => self.regression_claim(plan, workloads),
+            Source::Replay(_) => None,
+            Source::Verification(counterexample, surroundings) => {
+                Some((surroundings.finding.title.clone(), surroundings.claim(counterexample)))
+            }
         }
-        let Source::Workloads(workloads) = &self.source else { return None };
-        let mut all = self
-            .start
-            .regressions
-            .iter()
-            .filter(|tried| !tried.changed)
-            .map(|tried| &tried.regression);
+    }
+
+    fn regression_claim(&self, plan: &Plan, workloads: &[Workload]) -> Option<(String, Claim)> {
+        let unchanged = self.start.regressions().iter().filter(|tried| !tried.changed);
+        let mut all = unchanged.map(|tried| &tried.regression);
         let saved = all.find(|saved| saved.seed == plan.id() && saved.workload == plan.workload)?;
         let (title, signature, before, mut witnesses) = match &saved.finding {
             Some(found) => {
@@ -167,10 +134,10 @@ impl Spec {
 
     pub fn plan(&self, turn: Turn) -> Plan {
         match &self.source {
-            Source::Workloads(workloads) => {
+            Source::Search(workloads) => {
                 let seed = self.start.seed.wrapping_add(turn.number);
                 let workload = &workloads[turn.workload];
-                let mut saved = self.start.regressions.iter().map(|tried| &tried.regression);
+                let mut saved = self.start.regressions().iter().map(|tried| &tried.regression);
                 let saved = saved.find(|it| it.seed == seed && it.workload == workload.name);
                 let plan = saved.and_then(|saved| regressions::plan(saved, workload));
                 let plan = plan.unwrap_or_else(|| draw::plan(workload, seed));
@@ -184,7 +151,7 @@ impl Spec {
                     None => self.assign_boot(plan, turn),
                 }
             }
-            Source::Plan(plan) => match self.searched() {
+            Source::Replay(plan) | Source::Verification(plan, _) => match self.source.searched() {
                 [workload] if turn.number > 0 => {
                     let id = self.start.seed.wrapping_add(turn.number);
                     // No file gives this plan, so it has to be stored.
@@ -204,7 +171,7 @@ impl Spec {
             return;
         }
         let mut sharers = BTreeMap::new();
-        for (index, workload) in self.searched().iter().enumerate() {
+        for (index, workload) in self.source.searched().iter().enumerate() {
             if workload.is_external && !workload.target.is_test() {
                 let turn = Turn { workload: index, number: 0 };
                 let first = self.assign_boot(draw::plan(workload, self.start.seed), turn);
@@ -221,11 +188,11 @@ impl Spec {
 
     pub fn assign_boot(&self, mut plan: Plan, turn: Turn) -> Plan {
         let mut world = &self.options.world;
-        if let (Source::Plan(present), Some(NewRuns { saved, .. })) =
-            (&self.source, &self.surroundings.search)
+        if let Source::Verification(present, surroundings) = &self.source
+            && let Some(new_runs) = &surroundings.search
         {
             use_programs(present, &mut plan);
-            world = &saved.options.world;
+            world = &new_runs.saved.options.world;
         }
         world.assign_shared_boot(plan, turn.number, self.sharers(turn.workload))
     }
@@ -239,7 +206,7 @@ impl CampaignStart {
 
     /// The order of the runs that the options ask for, saved failures first.
     pub(crate) fn order(&self, options: &CampaignOptions, done: BTreeSet<Turn>) -> Order {
-        let known = self.regressions.iter().map(|tried| &tried.regression);
+        let known = self.regressions().iter().map(|tried| &tried.regression);
         let first = known.map(|known| self.turn(&known.workload, known.seed));
         let first = first.filter(|turn| turn.workload < self.workloads.len()).collect();
         Order {

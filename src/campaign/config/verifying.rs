@@ -1,19 +1,20 @@
 //! What a verification takes from the present workload, and what it tries after the counterexample.
 
+use super::changes::Changes;
 use super::options::{CampaignOptions, WorldOptions};
 use super::saved::SavedOptions;
 use super::workloads::WorkloadText;
 use super::{regressions, shipped};
 use crate::campaign::failure::{Blame, Failure};
 use crate::platform;
-use crate::record::SavedFinding;
+use crate::record::{CampaignKind, SavedFinding};
 use crate::report::folder::{read_plan, read_without_messages};
 use crate::report::start_of;
 use crate::report::stored::{is_campaign, is_run};
 use anyhow::{Context, anyhow};
 use chaos::diagnostic::Diagnostic;
-use chaos::experiment::growth;
-use chaos::experiment::verification::{KnownPoints, Verification};
+use chaos::experiment::verification::{Claim, Effort, KnownPoints, Verification};
+use chaos::experiment::{NeededFaults, growth};
 use chaos::facts::machine_log::MachineLog;
 use chaos::faults::{Fault, Source, kill};
 use chaos::finding::Id;
@@ -30,8 +31,8 @@ use std::path::Path;
 use std::sync::Arc;
 
 /// What `chaos replay --verify` finds in the campaign around a counterexample.
-#[derive(Default)]
 pub struct Surroundings {
+    pub finding: SavedFinding,
     /// The other plans that have shown the failure, and its run with larger amounts.
     pub originals: Vec<Plan>,
     pub search: Option<NewRuns>,
@@ -42,7 +43,7 @@ pub struct Surroundings {
     /// Says what it does not take from the present workload.
     pub remark: Option<Diagnostic>,
     pub points: Option<Arc<dyn KnownPoints>>,
-    /// See [`Changes::objection`](super::changes::Changes::objection).
+    /// See [`Changes::objection`].
     pub objection: Option<String>,
 }
 
@@ -170,7 +171,7 @@ fn needs_list(counterexample: &Plan, originals: &[Plan]) -> bool {
 impl Surroundings {
     /// `plan` is the one that was measured, with the programs and images that are tested now.
     pub fn of(
-        finding: &SavedFinding,
+        (finding, changes): (&SavedFinding, &Changes),
         plan: &Plan,
         options: &CampaignOptions,
         targets: &Targets,
@@ -181,8 +182,14 @@ impl Surroundings {
             .and_then(|folder| folder.canonicalize().ok())
             .unwrap_or_default();
         let mut found = Surroundings {
+            finding: finding.clone(),
             originals: originals(&folder, plan, &options.world)?,
-            ..Surroundings::default()
+            search: None,
+            earlier: Verification::default(),
+            accepted: BTreeMap::new(),
+            remark: None,
+            points: None,
+            objection: changes.objection(),
         };
         if let Some(mut merged) = Merged::around(&folder, plan, targets)? {
             merged.saved.workloads[0].pinned =
@@ -219,6 +226,22 @@ impl Surroundings {
         });
         Ok(found)
     }
+
+    /// What the trials of the verification must show about the counterexample.
+    pub fn claim(&self, counterexample: &Plan) -> Claim {
+        Claim {
+            signature: self.finding.signature(),
+            before: self.finding.before,
+            witnesses: self.finding.witnesses.clone(),
+            faults: NeededFaults::of(&self.finding.id, counterexample),
+            originals: self.originals.clone(),
+            new_runs: Vec::new(),
+            earlier: self.earlier.clone(),
+            effort: Effort::REQUESTED,
+            points: self.points.clone(),
+            objection: self.objection.clone(),
+        }
+    }
 }
 
 /// The plans of a counterexample, and of the run that was shrunk to it.
@@ -253,12 +276,14 @@ fn points_before(folder: &Path, workload: &Workload) -> Arc<dyn KnownPoints> {
 
 /// The description of the campaign in this folder, with only this workload. A verification passes on that of its campaign.
 fn description(folder: &Path, workload: &str) -> Result<Option<SavedOptions>, Failure> {
-    let mut start = start_of(folder).usage()?;
-    start.recipe = start.recipe.take().or(start.inherited_recipe.take());
-    if start.recipe.is_none() {
-        return Ok(None);
-    }
-    let mut saved = SavedOptions::of(&start, folder)?;
+    let start = start_of(folder).usage()?;
+    let recipe = match &start.kind {
+        CampaignKind::Search { recipe, .. } => recipe,
+        CampaignKind::Verification(verification) => &verification.recipe,
+        CampaignKind::Replay { .. } => &None,
+    };
+    let Some(recipe) = recipe else { return Ok(None) };
+    let mut saved = SavedOptions::read(recipe, folder)?;
     let own = std::mem::take(&mut saved.workloads).into_iter().nth(start.position(workload));
     Ok(own.map(|own| SavedOptions { workloads: vec![own], ..saved }))
 }

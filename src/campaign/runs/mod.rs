@@ -177,7 +177,7 @@ impl RunSource<Checked> for Runs<'_> {
         }
         let (title, mut claim) = self.spec.claim(&case.plan).unzip();
         let is_new_run =
-            self.spec.start.verifies.is_some() && case.plan.id() != self.spec.start.seed;
+            self.spec.source.is_verification() && case.plan.id() != self.spec.start.seed;
         let (later_claim, shared) = (claim.take_if(|_| is_new_run), Arc::clone(context));
         // The other experiments have few trials, and the run has no verdict without them.
         let mut deadline = None;
@@ -231,7 +231,7 @@ impl Runs<'_> {
 
     /// New runs follow the counterexample of `--verify` only when that has passed.
     fn verification_admits_run(&self) -> bool {
-        if self.spec.start.verifies.is_none() {
+        if !self.spec.source.is_verification() {
             return true;
         }
         let has_begun = std::mem::replace(&mut lock(&self.progress).has_begun_verification, true);
@@ -272,7 +272,7 @@ impl Runs<'_> {
     fn finish(&self, Conclusion { value: mut checked, trials, .. }: Conclusion<Checked>) {
         let Examined { case, diagnostics, verification } = checked.examined;
         let is_counterexample =
-            self.spec.start.verifies.is_some() && case.plan.id() == self.spec.start.seed;
+            self.spec.source.is_verification() && case.plan.id() == self.spec.start.seed;
         // Checks and trials that were cancelled have decided nothing, and `--resume` executes the run again. But in real
         // time a failure may never occur again, and a run that waited for its repetition is complete.
         let is_unique = !self.trials.world.kind().is_deterministic()

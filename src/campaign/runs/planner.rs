@@ -36,9 +36,9 @@ impl<'a> Planner<'a> {
             shard: spec.order.shard.number(0),
             shards: spec.order.shard.of(),
             is_auto: spec.options.is_auto(),
-            has_list: spec.surroundings.search.as_ref().is_none_or(|new_runs| new_runs.needs_list),
+            has_list: spec.source.new_runs().is_none_or(|new_runs| new_runs.needs_list),
         };
-        let searched = if spec.options.random { &[] } else { spec.searched() };
+        let searched = if spec.options.random { &[] } else { spec.source.searched() };
         let search = |workload| Search::new(workload, spec.options.world.kind(), scope);
         Planner {
             spec,
@@ -96,7 +96,7 @@ impl<'a> Planner<'a> {
         {
             return None;
         }
-        values::plan(&self.spec.searched()[turn.workload], run)
+        values::plan(&self.spec.source.searched()[turn.workload], run)
     }
 
     /// See [`Search::task`].
@@ -116,7 +116,7 @@ impl<'a> Planner<'a> {
 
     /// What the searches have tried and left out, each with the name of its workload.
     pub fn conclude(&mut self) -> Vec<(&'a str, Diagnostic)> {
-        let Source::Workloads(workloads) = &self.spec.source else { return Vec::new() };
+        let Source::Search(workloads) = &self.spec.source else { return Vec::new() };
         let (options, mut all) = (&self.spec.options, Vec::new());
         for (search, workload) in std::mem::take(&mut self.searches).into_values().zip(workloads) {
             let could_have_list = workload.is_external && !workload.faults.is_empty();
@@ -193,7 +193,7 @@ impl<'a> Planner<'a> {
 
     fn is_saved(&self, turn: Turn) -> bool {
         self.spec.order.first.contains(&turn)
-            || (self.spec.start.verifies.is_some() && turn.number == 0)
+            || (self.spec.source.is_verification() && turn.number == 0)
     }
 
     fn slot(&self, Turn { number, .. }: Turn) -> Slot {

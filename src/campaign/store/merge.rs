@@ -11,7 +11,8 @@ use crate::campaign::config::replay_command::ReplayCommand;
 use crate::campaign::config::saved::SavedOptions;
 use crate::campaign::failure::{Blame, Failure};
 use crate::record::{
-    CampaignEnd, CampaignEvent, CampaignStart, Remark, RunRecord, Runs, ShrunkRun, Sink,
+    CampaignEnd, CampaignEvent, CampaignKind, CampaignStart, Remark, RunRecord, Runs, ShrunkRun,
+    Sink,
 };
 use crate::report::stored::is_campaign;
 use crate::report::{IndexPage, Journal, RunsFile, Terminal, Took};
@@ -59,21 +60,22 @@ pub fn merge(args: &MergeOptions) -> Result<Finished, Failure> {
     let files = first.saved.workloads.iter().map(|workload| workload.file.clone());
     let regressions = RegressionSink::new(names.zip(files).collect(), &whole);
     let regressions = args.keep_regressions.then_some(regressions);
-    let mut start = CampaignStart {
+    let of_shards = parts.iter().flat_map(|part| part.journal.start.diagnostics.clone());
+    let start = CampaignStart {
         runs: first.journal.start.order(&whole, BTreeSet::new()).total(),
         jobs: parts.iter().map(|part| part.journal.start.jobs).max().unwrap_or(1),
         deny_warnings: args.report.deny_warnings
             || parts.iter().any(|part| part.journal.start.deny_warnings),
         out: out.clone(),
-        recipe: None,
-        ..first.journal.start.clone()
-    };
-    let of_shards = parts.iter().flat_map(|part| part.journal.start.diagnostics());
-    start.set_diagnostics(
-        of_shards
+        diagnostics: of_shards
             .chain(missing.clone().map(|detail| Diagnostic::ShardsMissing { detail }))
             .collect(),
-    );
+        kind: CampaignKind::Search {
+            regressions: first.journal.start.regressions().to_vec(),
+            recipe: None,
+        },
+        ..first.journal.start.clone()
+    };
     let interrupted = missing.is_some() || parts.iter().any(|part| !part.journal.ended);
     let took = parts.iter().map(|part| part.journal.took).reduce(Took::beside).unwrap_or_default();
     let (mut sinks, mut unsaved) = (sinks(&args.report, regressions), Vec::new());
@@ -188,7 +190,7 @@ fn same(first: &Part, journal: &Journal, saved: &SavedOptions) -> bool {
     first.saved.workloads == saved.workloads
         && first.saved.sampling == saved.sampling
         && first.journal.start.world == journal.start.world
-        && first.journal.start.regressions == journal.start.regressions
+        && first.journal.start.regressions() == journal.start.regressions()
         && (one.seed, &one.mutant, one.runs) == (other.seed, &other.mutant, other.runs)
         && one.random == other.random
         && of(one) == of(other)

@@ -106,10 +106,9 @@ impl Results {
     /// Adds the warnings, the versions and the CPU time of a shard on another machine.
     pub fn elsewhere(&mut self, shard: &CampaignStart, took: Took) {
         let start = &mut self.end.start;
-        let mut diagnostics = &start.diagnostics() | &shard.diagnostics();
-        // Each machine would have its own.
-        diagnostics.retain(|diagnostic| !matches!(diagnostic, Diagnostic::Throttled { .. }));
-        start.set_diagnostics(diagnostics);
+        start.diagnostics.extend(shard.diagnostics.iter().cloned());
+        // Throttling is about one machine, so each shard would add another warning.
+        start.diagnostics.retain(|diagnostic| !matches!(diagnostic, Diagnostic::Throttled { .. }));
         start.versions.extend(shard.versions.iter().cloned());
         start.world.clone_from(&shard.world);
         self.end.node_cpu += took.node_cpu;

@@ -114,7 +114,7 @@ fn set_variables(plan: &mut Plan, variables: Variables) -> Result<Option<String>
 
 /// Says whether variables changed the outcome of a saved run.
 fn compare_outcomes(variables: &str, is_only_change: bool, end: &CampaignEnd) {
-    let (had_failed, tally) = (end.start.repeats.is_some(), &end.runs.tally);
+    let (had_failed, tally) = (end.start.repeats().is_some(), &end.runs.tally);
     if end.interrupted || tally.invalid + tally.valid == 0 {
         return;
     }

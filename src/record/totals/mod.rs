@@ -63,14 +63,9 @@ impl Runs {
     pub fn of(start: &CampaignStart) -> Runs {
         let part = |name: &String| Part { name: name.clone(), ..Part::default() };
         let parts = start.workloads.iter().map(|workload| part(&workload.name)).collect();
-        let known = start.regressions.iter().map(|tried| &tried.regression);
+        let known = start.regressions().iter().map(|tried| &tried.regression);
         let known = known.map(|own| ((start.position(&own.workload), own.seed), None)).collect();
-        Runs {
-            parts,
-            known,
-            verifying_runs: start.verifies.as_ref().and(start.runs),
-            ..Runs::default()
-        }
+        Runs { parts, known, verifying_runs: start.verifies().and(start.runs), ..Runs::default() }
     }
 
     pub fn add(&mut self, run: &RunRecord) {

@@ -86,7 +86,7 @@ fn texts_of_nodes_and_clients_are_never_markup() {
     let mut end = sample::campaign();
     end.start.workload = EVIL.to_owned();
     end.start.versions = [EVIL.to_owned()].into();
-    end.start.warnings = vec![EVIL.to_owned()];
+    end.start.diagnostics = [warning(EVIL)].into();
     sample::edit(&mut end, |runs| {
         for run in runs {
             sample::spoil(run, EVIL);
@@ -175,8 +175,12 @@ fn saved_reports_are_self_contained() {
 #[test]
 fn backticks_in_a_warning_become_code() {
     let mut end = sample::campaign();
-    end.start.warnings = vec!["set `lasts` or `<b>`".to_owned(), "a lone ` stays".to_owned()];
+    end.start.diagnostics = ["set `lasts` or `<b>`", "a lone ` stays"].map(warning).into();
     let page = index_page(&end);
     assert!(page.contains("set <code>lasts</code> or <code>&lt;b&gt;</code>"));
     assert!(page.contains("a lone ` stays"));
+}
+
+fn warning(text: &str) -> chaos::diagnostic::Diagnostic {
+    chaos::diagnostic::Diagnostic::OlderRelease { text: text.to_owned() }
 }

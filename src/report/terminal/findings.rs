@@ -39,7 +39,7 @@ pub(super) fn findings(out: &mut String, end: &CampaignEnd, paint: Paint) {
         }
         // A replay does not examine which faults are needed.
         if finding.state != State::Expected
-            && (end.start.repeats.is_none() || end.has_met_failure())
+            && (end.start.repeats().is_none() || end.has_met_failure())
         {
             field(out, "id", &finding.id.to_string());
             if finding.is_provisional {
@@ -54,7 +54,7 @@ pub(super) fn findings(out: &mut String, end: &CampaignEnd, paint: Paint) {
         let _ =
             writeln!(out, "\nand {}", words::count((entries.len() - SHOWN) as u64, "more finding"));
     }
-    if end.start.verifies.is_some() {
+    if end.start.verifies().is_some() {
         return verdict(out, end, paint);
     }
     for Fixed { finding, verification, .. } in end.fixed() {
@@ -66,7 +66,10 @@ pub(super) fn findings(out: &mut String, end: &CampaignEnd, paint: Paint) {
 
 /// That of `chaos replay --verify`.
 fn verdict(out: &mut String, end: &CampaignEnd, paint: Paint) {
-    let (Some(finding), Some(verdict)) = (&end.start.verifies, end.fix_verdict()) else { return };
+    let (Some(start), Some(verdict)) = (end.start.verification(), end.fix_verdict()) else {
+        return;
+    };
+    let finding = &start.finding;
     let counts = end.runs.verification.as_ref();
     let is_interrupted = counts.is_none_or(|counts| counts.is_promising()) && end.interrupted;
     let label = match verdict {
@@ -84,7 +87,7 @@ fn verdict(out: &mut String, end: &CampaignEnd, paint: Paint) {
     };
     say(out, &finding.title);
     say(out, &end.fix_evidence().unwrap_or_default());
-    say(out, &words::changes(&end.start));
+    say(out, &words::changes(start));
 }
 
 /// `TestRace failed`, for a finding of `chaos test`.

@@ -114,7 +114,7 @@ impl Terminal {
     fn start(&mut self, start: &CampaignStart) -> io::Result<()> {
         self.began = Instant::now();
         self.progress = Progress::of(start);
-        self.verifies = start.verifies.as_ref().map(|finding| finding.signature());
+        self.verifies = start.verifies().map(crate::record::SavedFinding::signature);
         self.say(&headline(start))?;
         let faults = start.workloads.iter().flat_map(|workload| &workload.faults);
         let faults: BTreeSet<&str> = faults.map(String::as_str).collect();
@@ -127,16 +127,16 @@ impl Terminal {
         for version in &start.versions {
             self.say(&format!("under test: {}", text::one_line(version)))?;
         }
-        if start.verifies.is_some() {
-            self.say(&words::changes(start))?;
-        }
-        if start.verifies.as_ref().is_some_and(|finding| finding.before.is_none()) {
-            self.say(
-                "warning: this failure was never measured, so these runs can only show that it is not fixed",
-            )?;
+        if let Some(verification) = start.verification() {
+            self.say(&words::changes(verification))?;
+            if verification.finding.before.is_none() {
+                self.say(
+                    "warning: this failure was never measured, so these runs can only show that it is not fixed",
+                )?;
+            }
         }
         // The summary repeats the warnings, but they may be a reason to stop a long campaign now.
-        let mut early: Vec<_> = start.diagnostics().into_iter().map(|it| (it, None)).collect();
+        let mut early: Vec<_> = start.diagnostics.iter().map(|it| (it.clone(), None)).collect();
         for workload in &start.workloads {
             early.extend(workload.diagnostics.iter().map(|it| (it.clone(), Some(&*workload.name))));
         }
@@ -146,8 +146,8 @@ impl Terminal {
                 self.say(&format!("warning: {}", text::one_line(&diagnostic.to_string())))?;
             }
         }
-        if !start.regressions.is_empty() {
-            let known = words::count(start.regressions.len() as u64, "known failure");
+        if !start.regressions().is_empty() {
+            let known = words::count(start.regressions().len() as u64, "known failure");
             self.say(&format!("{known} run first"))?;
         }
         match &mut self.face {
@@ -385,7 +385,7 @@ fn style(start: &CampaignStart) -> ProgressStyle {
 }
 
 fn headline(start: &CampaignStart) -> String {
-    if let Some(finding) = &start.verifies {
+    if let Some(finding) = start.verifies() {
         return format!("verifying a fix of {} on {}", finding.id, text::one_line(&start.world));
     }
     let seed = start.seed;

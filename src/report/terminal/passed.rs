@@ -18,8 +18,8 @@ pub(super) fn applies(end: &CampaignEnd) -> bool {
     end.status() == Status::Valid
         && tally.valid > 0
         && tally.invalid == 0
-        && start.repeats.is_none()
-        && start.verifies.is_none()
+        && start.repeats().is_none()
+        && start.verifies().is_none()
         && !start.workloads.iter().all(|workload| workload.test)
 }
 

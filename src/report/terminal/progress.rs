@@ -63,8 +63,8 @@ impl Progress {
         Progress {
             wanted: start.runs,
             parts,
-            trials: start.verifying_trials,
-            stage: start.verifies.as_ref().map(|_| Stage::default()),
+            trials: start.verification().map_or(0, |verification| verification.trials),
+            stage: start.verifies().map(|_| Stage::default()),
             ..Progress::default()
         }
     }

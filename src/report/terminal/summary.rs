@@ -320,7 +320,7 @@ fn readable(kind: &ViolationKind) -> String {
 /// What became of a saved failure, unless it reproduced.
 fn reproduction(out: &mut String, end: &CampaignEnd, paint: Paint) {
     // A verification says that itself.
-    if end.start.verifies.is_some() {
+    if end.start.verifies().is_some() {
         return;
     }
     if let Some(kind) = end.differs() {
@@ -478,10 +478,10 @@ fn sums(tally: &Tally, end: &CampaignEnd, paint: Paint) -> String {
         (faults, _) => format!(", {} took effect", words::count(faults, "fault")),
     };
     match (runs, *invalid + *unknown) {
-        (_, 0) if end.interrupted && end.start.verifies.is_some() => {
+        (_, 0) if end.interrupted && end.start.verifies().is_some() => {
             paint.doubtful(&format!("the verification was {time}"))
         }
-        (1.., _) if end.start.verifies.is_some() => executions(runs, end, &time, paint),
+        (1.., _) if end.start.verifies().is_some() => executions(runs, end, &time, paint),
         (0, _) => paint.doubtful(&format!("no run has finished, {time}")),
         // A violation can be the reason why no cluster served. A guest that was stopped reports no time, and may have served.
         _ if *operations == OperationCounts::default()

@@ -1,5 +1,5 @@
 use super::{Face, Plain, Progress, Terminal};
-use crate::record::{CampaignEvent, Sink, Tried};
+use crate::record::{CampaignEvent, CampaignKind, Sink, Tried};
 use crate::report::sample;
 use chaos::text::Paint;
 use chaos::world::WorldKind;
@@ -112,10 +112,11 @@ fn texts_and_paths_cannot_move_the_cursor() {
 fn known_failures_are_reported() {
     let mut end = sample::campaign();
     let known = end.regressions(WorldKind::Sim, None, Some("39317c8\u{1b}[2J"));
-    end.start.regressions =
+    let mut regressions: Vec<_> =
         known.into_iter().map(|regression| Tried { regression, changed: false }).collect();
+    end.start.kind = CampaignKind::Search { regressions: regressions.clone(), recipe: None };
     sample::edit(&mut end, |_| ());
-    let tried = end.start.regressions[0].regression.finding.clone().unwrap().id;
+    let tried = regressions[0].regression.finding.clone().unwrap().id;
     let (progress, out) = tell(&[
         CampaignEvent::Started(Box::new(end.start.clone())),
         CampaignEvent::Ended(Box::new(end.clone())),
@@ -124,10 +125,11 @@ fn known_failures_are_reported() {
     assert!(out.contains("2 known failures, 2 still failing"), "{out}");
     assert!(out.contains(&format!("{tried} (found in 39317c8")), "{out}");
     assert!(!out.contains('\u{1b}'), "{out}");
-    for regression in &mut end.start.regressions {
+    for regression in &mut regressions {
         regression.regression.seed = 14;
     }
-    end.start.regressions[1].changed = true;
+    regressions[1].changed = true;
+    end.start.kind = CampaignKind::Search { regressions, recipe: None };
     sample::edit(&mut end, |runs| runs.retain(|run| run.kind.is_none()));
     let (_, out) = tell(&[CampaignEvent::Ended(Box::new(end))]);
     assert!(out.contains("2 known failures, 0 still failing"), "{out}");
