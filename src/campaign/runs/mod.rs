@@ -32,8 +32,7 @@ use chaos_os::sync::lock;
 use chaos_property::Timeline;
 use planner::Planner;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
 /// How long after `--budget` stalled runs may still be repeated.
@@ -49,25 +48,24 @@ pub(super) fn execute(
     known: &Executions,
     results: &mut Results,
 ) {
-    let runs = Runs {
-        spec,
-        trials,
-        contexts: (0..spec.start.workloads.len())
-            .map(|index| Arc::new(spec.context(index)))
-            .collect(),
+    let mut state = State {
+        planner: Planner::new(spec, recalled, trials.world.jobs()),
         folders: RunFolders::new(spec),
-        planner: Mutex::new(Planner::new(spec, recalled, trials.world.jobs())),
-        budget,
-        known,
-        owes_run: AtomicBool::new(!spec.sharers.is_empty()),
-        is_decided: AtomicBool::new(results.is_full()),
-        progress: Mutex::default(),
-        results: Mutex::new(results),
+        owes_run: !spec.sharers.is_empty(),
+        is_decided: results.is_full(),
+        has_begun_verification: false,
+        failed_boots: Some(0),
+        watched: BTreeSet::new(),
+        repeated: BTreeMap::new(),
+        results,
     };
-    runs.stop_at_violations();
+    state.stop_at_violations(spec);
+    let contexts = (0..spec.start.workloads.len()).map(|index| Arc::new(spec.context(index)));
+    let (contexts, state) = (contexts.collect(), Mutex::new(state));
+    let runs = Runs { spec, trials, contexts, known, budget, state };
     let stop = &|| {
         if runs.is_interrupted() {
-            lock(&runs.results).interrupted();
+            runs.state().results.interrupted();
         }
         runs.is_stopped()
     };
@@ -75,44 +73,101 @@ pub(super) fn execute(
         Trials { stop, ..trials },
         &runs,
         &|conclusion| runs.finish(conclusion),
-        &|event| lock(&runs.results).emit(event),
+        &|event| runs.emit(event),
     );
-    // After the violation that ends a campaign, only that matters.
-    if !runs.is_decided.load(Ordering::Relaxed) {
-        for (workload, diagnostic) in lock(&runs.planner).conclude() {
-            lock(&runs.results).remark(workload, diagnostic);
+    let mut state = runs.state();
+    // What the search left untried is of no interest if a violation has ended the campaign.
+    if !state.is_decided {
+        for (workload, diagnostic) in state.planner.conclude() {
+            state.results.remark(workload, diagnostic);
         }
     }
 }
 
+/// The runs of a campaign, as the scheduler's threads share them.
 struct Runs<'a> {
     spec: &'a Spec,
-    /// They stop at an interruption.
+    /// The world and the targets. `trials.stop` returns true after Ctrl-C.
     trials: Trials<'a>,
-    /// By workload.
+    /// The context of each workload's experiments, in the order of the workloads.
     contexts: Vec<Arc<Context>>,
-    folders: RunFolders,
+    /// The executions of failed exact runs, which later trials reuse.
     known: &'a Executions,
-    planner: Mutex<Planner<'a>>,
+    /// The end of `--budget`, after which no run starts.
     budget: Option<Instant>,
-    /// Whether boots were measured and no run has followed yet. One does, even if they took the whole budget.
-    owes_run: AtomicBool,
-    /// Set by the first violation if that ends the campaign, and if no cluster serves.
-    is_decided: AtomicBool,
-    progress: Mutex<Progress>,
-    results: Mutex<&'a mut Results>,
+    /// Executing, checking and saving a run are slow, and happen outside this lock.
+    state: Mutex<State<'a>>,
 }
 
-#[derive(Default)]
-struct Progress {
-    has_served: bool,
+/// All that changes while the runs proceed.
+struct State<'a> {
+    planner: Planner<'a>,
+    results: &'a mut Results,
+    folders: RunFolders,
+    /// Whether boot times were measured and no run has started since. One run starts even if measuring took the whole budget.
+    owes_run: bool,
+    /// Whether the campaign ends early: by a violation with `--fail-fast`, a full disk, or clusters that never serve.
+    is_decided: bool,
+    /// Whether the counterexample of a verification was handed to the scheduler.
     has_begun_verification: bool,
-    /// The runs whose cluster never served.
-    idle: usize,
-    /// The workloads whose containers are watched for jobs.
+    /// The number of runs whose cluster never served. None once any cluster has served.
+    failed_boots: Option<usize>,
+    /// The workloads for which [`CampaignEvent::Watching`] was emitted.
     watched: BTreeSet<String>,
     /// By workload and kind of failure, the lowest id of a run that was executed twice.
     repeated: BTreeMap<(String, Option<ViolationKind>), u64>,
+}
+
+impl State<'_> {
+    /// Whether a verification may start another run. New runs follow the counterexample only when that has passed.
+    fn verification_admits_run(&mut self) -> bool {
+        let has_begun = std::mem::replace(&mut self.has_begun_verification, true);
+        let runs = &self.results.so_far().runs;
+        match runs.tally.runs() {
+            0 => !has_begun,
+            1 => runs.verification.as_ref().is_some_and(Verification::is_promising),
+            _ => true,
+        }
+    }
+
+    /// Counts the boot of a run. Returns whether more runs would be in vain, because no cluster has ever served, and
+    /// either several have failed to or the error will recur in every run.
+    fn count_boot(&mut self, plan: &Plan, execution: &Recorded) -> bool {
+        if execution.phases.ready.is_some() || execution.trouble.is_none() {
+            self.failed_boots = None;
+        }
+        let Some(failed_boots) = &mut self.failed_boots else { return false };
+        *failed_boots += 1;
+        // A failed boot of containers takes a minute, so fewer of them are tried.
+        let enough = if plan.target.has_containers() { 2 } else { 5 };
+        let will_recur = |diagnostic| {
+            matches!(
+                diagnostic,
+                Diagnostic::SetupFailed { .. }
+                    | Diagnostic::SuiteFailed
+                    | Diagnostic::Unauthorized
+                    | Diagnostic::ClientExits
+                    | Diagnostic::ClientUnresponsive
+            )
+        };
+        *failed_boots >= enough || Note::diagnostics(execution).any(will_recur)
+    }
+
+    /// With `--fail-fast`, a violation ends the campaign. A violation that its workload expects ends only that workload.
+    fn stop_at_violations(&mut self, spec: &Spec) {
+        if !spec.stops_at_violation() {
+            return;
+        }
+        if self.results.so_far().is_decided() {
+            self.is_decided = true;
+            return;
+        }
+        for (index, workload) in spec.start.workloads.iter().enumerate() {
+            if self.results.so_far().is_expected(&workload.name) {
+                self.planner.finish(index);
+            }
+        }
+    }
 }
 
 /// A run before it is saved.
@@ -127,18 +182,21 @@ struct Checked {
 impl RunSource<Checked> for Runs<'_> {
     fn next(&self) -> Option<Plan> {
         let is_spent = self.budget.is_some_and(|end| Instant::now() >= end);
-        if (is_spent && !self.owes_run.load(Ordering::Relaxed)) || !self.verification_admits_run() {
+        let mut state = self.state();
+        if (is_spent && !state.owes_run)
+            || (self.spec.source.is_verification() && !state.verification_admits_run())
+        {
             return None;
         }
-        let (turn, proposed) = lock(&self.planner).next()?;
-        self.owes_run.store(false, Ordering::Relaxed);
+        let (turn, proposed) = state.planner.next()?;
+        state.owes_run = false;
+        drop(state);
         let plan = self.trials.world.complete(proposed.unwrap_or_else(|| self.spec.plan(turn)));
         if !self.trials.world.kind().is_quick() {
             // Simulated runs are over before anyone could read of their start.
             let (workload, seed) = (plan.workload.clone(), plan.id());
-            let estimate = lock(&self.planner).estimate();
-            let mut results = lock(&self.results);
-            if let Some(runs) = estimate {
+            let State { planner, results, .. } = &mut *self.state();
+            if let Some(runs) = planner.estimate() {
                 results.emit(&CampaignEvent::Estimated(runs));
             }
             results.emit(&CampaignEvent::RunStarted { workload, seed });
@@ -160,7 +218,7 @@ impl RunSource<Checked> for Runs<'_> {
     fn reached(&self, plan: &Plan, time: Nanos) {
         if plan.script.is_empty() {
             let (seed, time, duration) = (plan.id(), Some(time), plan.duration);
-            lock(&self.results).emit(&CampaignEvent::Reached { seed, time, duration });
+            self.emit(&CampaignEvent::Reached { seed, time, duration });
         }
     }
 
@@ -186,7 +244,7 @@ impl RunSource<Checked> for Runs<'_> {
         {
             let schedules = claim.schedules(context.world);
             let trials = claim.trials(context.world);
-            lock(&self.results).emit(&CampaignEvent::Verifying {
+            self.emit(&CampaignEvent::Verifying {
                 title,
                 schedules,
                 trials,
@@ -197,8 +255,8 @@ impl RunSource<Checked> for Runs<'_> {
         let is_last = self.spec.stops_at_violation() && case.is_new(&context.accepted);
         let has_successors = !is_last && case.execution.phases.ready.is_some();
         let value_trial =
-            if has_successors { lock(&self.planner).value_trial(&case.plan) } else { None };
-        let (mut progress, skipped_probes) = lock(&self.planner).task(&case.plan).unzip();
+            if has_successors { self.state().planner.value_trial(&case.plan) } else { None };
+        let (mut progress, skipped_probes) = self.state().planner.task(&case.plan).unzip();
         if let Some(progress) = &mut progress {
             progress.measure(&case);
         }
@@ -224,24 +282,17 @@ impl RunSource<Checked> for Runs<'_> {
     }
 }
 
-impl Runs<'_> {
-    fn context(&self, plan: &Plan) -> &Arc<Context> {
-        &self.contexts[self.spec.start.position(&plan.workload)]
+impl<'a> Runs<'a> {
+    fn state(&self) -> MutexGuard<'_, State<'a>> {
+        lock(&self.state)
     }
 
-    /// New runs follow the counterexample of `--verify` only when that has passed.
-    fn verification_admits_run(&self) -> bool {
-        if !self.spec.source.is_verification() {
-            return true;
-        }
-        let has_begun = std::mem::replace(&mut lock(&self.progress).has_begun_verification, true);
-        let results = lock(&self.results);
-        let runs = &results.so_far().runs;
-        match runs.tally.runs() {
-            0 => !has_begun,
-            1 => runs.verification.as_ref().is_some_and(Verification::is_promising),
-            _ => true,
-        }
+    fn emit(&self, event: &CampaignEvent) {
+        self.state().results.emit(event);
+    }
+
+    fn context(&self, plan: &Plan) -> &Arc<Context> {
+        &self.contexts[self.spec.start.position(&plan.workload)]
     }
 
     fn is_interrupted(&self) -> bool {
@@ -249,16 +300,16 @@ impl Runs<'_> {
     }
 
     fn is_stopped(&self) -> bool {
-        self.is_interrupted() || self.is_decided.load(Ordering::Relaxed)
+        self.is_interrupted() || self.state().is_decided
     }
 
     fn announce(&self, watch: &Watch, case: &Case) {
         let (suspects, plan) = (Watch::suspects(case), &case.plan);
-        if suspects.is_empty() || !lock(&self.progress).watched.insert(plan.workload.clone()) {
+        if suspects.is_empty() || !self.state().watched.insert(plan.workload.clone()) {
             return;
         }
         let (names, failure) = (plan.target.names(), case.failures.first());
-        lock(&self.results).emit(&CampaignEvent::Watching {
+        self.emit(&CampaignEvent::Watching {
             workload: plan.workload.clone(),
             seed: plan.id(),
             failure: failure
@@ -281,7 +332,7 @@ impl Runs<'_> {
             if is_counterexample
                 && let Some(verification) = verification.filter(Verification::is_promising)
             {
-                lock(&self.results).suspended(verification);
+                self.state().results.suspended(verification);
             }
             return;
         }
@@ -290,13 +341,17 @@ impl Runs<'_> {
             (checked.coverage, checked.opened) =
                 (coverage(&execution, &Timeline::of(&execution)), None);
         }
-        let is_useless = self.is_useless(plan, &execution);
+        let is_useless =
+            !self.trials.world.kind().is_quick() && self.state().count_boot(plan, &execution);
         let logged_error = logged_error(plan, &execution);
         let has_failed = status != Status::Valid
             || Note::stalled(&execution).is_some()
             || trials.iter().any(|trial| trial.case.is_some());
-        let folder =
-            self.folders.choose(plan, has_failed || is_counterexample, logged_error.is_some());
+        let folder = self.state().folders.choose(
+            plan,
+            has_failed || is_counterexample,
+            logged_error.is_some(),
+        );
         let store = Store { spec: self.spec, world: &self.spec.options.world };
         let is_exact = self.trials.world.kind() == WorldKind::Exact;
         if is_exact && status == Status::Invalid && folder.is_some() {
@@ -305,7 +360,7 @@ impl Runs<'_> {
                 failures: failures.clone(),
                 ..store.record(plan, &execution, outcomes.clone(), None)
             };
-            lock(&self.results).emit(&CampaignEvent::Failed(Box::new(run)));
+            self.emit(&CampaignEvent::Failed(Box::new(run)));
         }
         let execution = match folder {
             Some(_) => self.recorded(plan, execution, checked.opened, &outcomes),
@@ -316,7 +371,7 @@ impl Runs<'_> {
         run.diagnostics.extend(diagnostics);
         (run.failures, run.verification) = (failures, verification);
         let turn = self.spec.start.turn(&plan.workload, plan.id());
-        let is_parent = status == Status::Valid && lock(&self.planner).observes(turn);
+        let is_parent = status == Status::Valid && self.state().planner.observes(turn);
         let feedback = if is_parent { feedback(plan, &execution) } else { Vec::new() };
         // In a guest, that time is virtual.
         let node_cpu = if is_exact { Nanos::ZERO } else { execution.node_cpu };
@@ -327,14 +382,14 @@ impl Runs<'_> {
             progress: checked.progress,
             ..run
         };
-        let (result, mut results) = (planner::result(plan, &run), lock(&self.results));
-        results.ended(run, node_cpu, unsaved);
-        // Only now, so that no run in the journal depends on one that is not.
-        lock(&self.planner).observe(turn, result);
-        self.is_decided.fetch_or(is_useless || results.is_full(), Ordering::Relaxed);
-        drop(results);
+        let result = planner::result(plan, &run);
+        let mut state = self.state();
+        state.results.ended(run, node_cpu, unsaved);
+        // The search learns of the run only after the journal has it, so no run in the journal depends on a missing one.
+        state.planner.observe(turn, result);
+        state.is_decided |= is_useless || state.results.is_full();
         if status == Status::Invalid {
-            self.stop_at_violations();
+            state.stop_at_violations(self.spec);
         }
     }
 
@@ -348,7 +403,8 @@ impl Runs<'_> {
         outcomes: &[Outcome],
     ) -> Recorded {
         let kind = (plan.workload.clone(), foremost(outcomes).map(Violation::kind));
-        let first = *lock(&self.progress)
+        let first = *self
+            .state()
             .repeated
             .entry(kind)
             .and_modify(|id| *id = plan.id().min(*id))
@@ -364,55 +420,9 @@ impl Runs<'_> {
                 &|status, time| {
                     let status =
                         if plan.target.is_test() { status.of_test_command() } else { status };
-                    lock(&self.results).emit(&CampaignEvent::IsAt {
-                        seed: Some(plan.id()),
-                        status,
-                        time,
-                    });
+                    self.emit(&CampaignEvent::IsAt { seed: Some(plan.id()), status, time });
                 },
             ),
-        }
-    }
-
-    /// Whether more runs would be in vain: no cluster has ever served, in several runs or because its setup fails.
-    fn is_useless(&self, plan: &Plan, execution: &Recorded) -> bool {
-        // Containers get a minute for each boot.
-        let enough = if plan.target.has_containers() { 2 } else { 5 };
-        if self.trials.world.kind().is_quick() {
-            return false;
-        }
-        let mut progress = lock(&self.progress);
-        match execution.phases.ready.is_none() && execution.trouble.is_some() {
-            true => progress.idle += 1,
-            false => progress.has_served = true,
-        }
-        let is_hopeless = |diagnostic| {
-            matches!(
-                diagnostic,
-                Diagnostic::SetupFailed { .. }
-                    | Diagnostic::SuiteFailed
-                    | Diagnostic::Unauthorized
-                    | Diagnostic::ClientExits
-                    | Diagnostic::ClientUnresponsive
-            )
-        };
-        !progress.has_served
-            && (progress.idle >= enough || Note::diagnostics(execution).any(is_hopeless))
-    }
-
-    /// With `--fail-fast`, a violation ends the campaign. One that its workload expects ends only that workload.
-    fn stop_at_violations(&self) {
-        if !self.spec.stops_at_violation() {
-            return;
-        }
-        let results = lock(&self.results);
-        if results.so_far().is_decided() {
-            return self.is_decided.store(true, Ordering::Relaxed);
-        }
-        for (index, workload) in self.spec.start.workloads.iter().enumerate() {
-            if results.so_far().is_expected(&workload.name) {
-                lock(&self.planner).finish(index);
-            }
         }
     }
 }

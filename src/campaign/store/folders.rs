@@ -10,8 +10,6 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::io;
 use std::path::{Component, Path, PathBuf};
-use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Mutex, PoisonError};
 
 /// Creates a new folder for results in `out`.
 pub fn create(out: &Path, name: &str) -> Result<PathBuf, Failure> {
@@ -47,29 +45,30 @@ pub struct RunFolders {
     /// Whether there are several workloads, which share their seeds.
     several: bool,
     /// How often each folder was chosen: a replay repeats one seed.
-    chosen: Mutex<BTreeMap<PathBuf, u64>>,
+    chosen: BTreeMap<PathBuf, u64>,
     /// The number of valid runs with an error in their logs.
-    logged_errors: AtomicUsize,
+    logged_errors: usize,
 }
 
 impl RunFolders {
     pub fn new(spec: &Spec) -> RunFolders {
         let (keep, several) = (spec.options.keep, spec.start.workloads.len() > 1);
-        RunFolders { keep, several, chosen: Mutex::default(), logged_errors: 0.into() }
+        RunFolders { keep, several, chosen: BTreeMap::new(), logged_errors: 0 }
     }
 
     /// The run's folder, relative to the campaign's, if it is to be saved.
-    pub fn choose(&self, plan: &Plan, has_failed: bool, logged_error: bool) -> Option<PathBuf> {
-        let has_room = || self.logged_errors.fetch_add(1, Ordering::Relaxed) < WITH_LOGGED_ERRORS;
-        if !(has_failed || self.keep || (logged_error && has_room())) {
-            return None;
+    pub fn choose(&mut self, plan: &Plan, has_failed: bool, logged_error: bool) -> Option<PathBuf> {
+        if !has_failed && !self.keep {
+            if !logged_error || self.logged_errors == WITH_LOGGED_ERRORS {
+                return None;
+            }
+            self.logged_errors += 1;
         }
         let mut folder = PathBuf::from("runs");
         if self.several {
             folder.push(file_name(&plan.workload));
         }
-        let mut chosen = self.chosen.lock().unwrap_or_else(PoisonError::into_inner);
-        let times = chosen.entry(folder.join(plan.id().to_string())).or_default();
+        let times = self.chosen.entry(folder.join(plan.id().to_string())).or_default();
         *times += 1;
         Some(match *times {
             1 => folder.join(plan.id().to_string()),
