@@ -12,7 +12,7 @@
 //! | `findings`, `positive_control` | controls, needed faults, shrinking and measurements, after the last run |
 //!
 //! [`CampaignOptions`] describe a campaign once: the command line fills them in, the campaign follows
-//! them, and `campaign.json` keeps them with the text of the workloads ([`config::saved`]), so that
+//! them, and `campaign.json` keeps them with the text of the workloads ([`config::stored`]), so that
 //! `--resume` and `chaos merge` work even if the workload files have changed.
 
 mod config;

@@ -3,10 +3,10 @@
 use super::config::changes::Changes;
 use super::config::options::{CampaignOptions, EngineOptions, ReportOptions, RunCount};
 use super::config::order::{Shard, Turn};
-use super::config::saved::SavedOptions;
 use super::config::seed::{eventful_seed, random_seed};
 use super::config::source::Source;
 use super::config::spec::Spec;
+use super::config::stored::SavedOptions;
 use super::config::verifying::Surroundings;
 use super::config::{origin, regressions, test_mode, workloads};
 use super::failure::{Blame, Failure};

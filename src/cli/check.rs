@@ -6,6 +6,7 @@ mod parts;
 mod progress;
 mod saved_run;
 mod source;
+mod stored;
 pub(super) mod transactions;
 mod unchecked;
 
@@ -388,7 +389,8 @@ fn history(
     let judged: &dyn Fn(&Event) -> bool = match model {
         _ if plan.is_none() => {
             let (format, history) = read_renamed(open()?, renames).with_context(place).usage()?;
-            if format != Format::JsonLines || !path.is_file() || !has_plain_reads(&history) {
+            if format != Format::JsonLines || !path.is_file() || !stored::has_plain_reads(&history)
+            {
                 return Ok(Selection { format, history, ignored: BTreeSet::new() });
             }
             &transactions
@@ -397,14 +399,6 @@ fn history(
         _ => &|event| is_modelled(event, plan),
     };
     selected(open()?, judged).with_context(place).usage()
-}
-
-/// Whether it consists of transactions and `get`s, which were the final reads of earlier releases.
-fn has_plain_reads(history: &History) -> bool {
-    let mut others = history.operations().iter().filter(|one| !is_transaction(&one.f)).peekable();
-    others.peek().is_some()
-        && others.all(|one| one.f == "get")
-        && history.operations().iter().any(|one| is_transaction(&one.f))
 }
 
 /// The history without the operations that are not judged.

@@ -9,7 +9,7 @@ use crate::campaign::{
 };
 use crate::record::{SavedFinding, Sink};
 use crate::report::folder::read_world;
-use crate::report::reproducer::Reproducer;
+use crate::report::stored::reproducer::Reproducer;
 use anyhow::anyhow;
 use chaos::plan::Plan;
 use chaos::targets::Targets;

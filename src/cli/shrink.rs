@@ -10,7 +10,7 @@ use crate::campaign::{
 use crate::record::CampaignEvent;
 use crate::record::{Rate, SavedFinding};
 use crate::report::folder;
-use crate::report::reproducer::Reproducer;
+use crate::report::stored::reproducer::Reproducer;
 use crate::shell::quoted;
 use anyhow::anyhow;
 use chaos::check::{check, foremost};

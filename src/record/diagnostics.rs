@@ -332,7 +332,7 @@ fn of_faults(workload: &WorkloadStart, part: &Part) -> Option<Diagnostic> {
 
 #[cfg(test)]
 mod tests {
-    use super::Diagnostic;
+    use super::{Diagnostic, RunRecord};
     use crate::record::{CampaignKind, VerificationStart};
     use crate::report::sample;
 
@@ -362,9 +362,9 @@ mod tests {
             let mut end = sample::campaign();
             let example = end.findings()[0].example.clone();
             let accepted = |index: usize| {
-                let mut run = example.clone();
+                let mut run = RunRecord { has_coarse_ids: false, ..example.clone() };
                 (run.seed, run.stopped_early, run.failures) =
-                    (index as u64, stopped_early[index], example.failures().to_vec());
+                    (index as u64, stopped_early[index], example.failures.clone());
                 let failure = &mut run.failures[0];
                 (failure.id, failure.is_accepted) = ("no-crash/wide".parse().unwrap(), true);
                 match covered[index].contains('/') {
@@ -398,18 +398,5 @@ mod tests {
             command: None,
         }));
         assert_eq!(end.diagnostics(), []);
-    }
-
-    #[test]
-    fn the_sentences_that_an_older_release_stored_stay_warnings() {
-        let mut end = sample::campaign();
-        let mut start = serde_json::to_value(&end.start).unwrap();
-        start["warnings"] = serde_json::json!(["of the start"]);
-        end.start = serde_json::from_value(start).unwrap();
-        sample::edit(&mut end, |runs| {
-            runs.iter_mut().for_each(|run| run.caveats = ["of runs".to_owned()].into());
-        });
-        let all: Vec<_> = end.diagnostics().iter().map(|it| it.diagnostic.to_string()).collect();
-        assert_eq!(all, ["of the start", "of runs"]);
     }
 }

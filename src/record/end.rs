@@ -243,7 +243,7 @@ impl CampaignEnd {
             }
             Status::Valid => Recurrence::Passes,
             Status::Unknown => Recurrence::Unknown,
-            Status::Invalid if run.failures().iter().any(|it| known.matches(it)) => {
+            Status::Invalid if run.failures.iter().any(|it| known.matches(it)) => {
                 Recurrence::StillFails
             }
             Status::Invalid => Recurrence::FailsOtherwise,
@@ -342,7 +342,7 @@ impl CampaignEnd {
             _ if same_trace => {
                 "the run executed as before, so the check has changed since".to_owned()
             }
-            // Earlier rules are still followed. Plans of the first versions name none.
+            // The simulator follows all rules up to its own, so the rules cannot be the cause.
             0..=RULES => format!(
                 "the run diverged from the saved one, so `{target}` or chaos has changed since"
             ),
@@ -359,7 +359,7 @@ impl CampaignEnd {
         let saved = self.start.repeats()?;
         let first: Vec<_> = self.runs.failures().filter_map(|mut runs| runs.next()).collect();
         let shows_it = |run: &&RunRecord| {
-            run.failures().iter().any(|failure| {
+            run.failures.iter().any(|failure| {
                 saved.kind.matches(&failure.kind)
                     || self
                         .start

@@ -222,7 +222,7 @@ impl CampaignEnd {
         let example =
             group.iter().min_by_key(|run| (cause_of(run).is_none(), run.folder.is_none()))?;
         let (cause, failure) =
-            (cause_of(example), example.failures().iter().find(|it| it.id == key.id)?.clone());
+            (cause_of(example), example.failures.iter().find(|it| it.id == key.id)?.clone());
         let shrunk = self.shrunk.iter().find(|it| {
             (&it.workload, it.seed) == (&workload.name, example.seed)
                 && it.suspected.as_ref().map_or(it.kind == failure.kind, |id| *id == key.id)
@@ -308,7 +308,7 @@ impl CampaignEnd {
     pub fn fix_verdict(&self) -> Option<FixVerdict> {
         let signature = self.start.verifies()?.signature();
         let mut failed = self.runs.failures().flatten();
-        let recurs = |run: &RunRecord| run.failures().iter().any(|own| signature.recurs_in(own));
+        let recurs = |run: &RunRecord| run.failures.iter().any(|own| signature.recurs_in(own));
         Some(match &self.runs.verification {
             Some(result) if result.has_failed() => FixVerdict::NotFixed,
             Some(result) if result.is_fixed() && self.status() == Status::Valid => {

@@ -21,11 +21,10 @@ use chaos::shrink::PassLog;
 use chaos_node::Nanos;
 use chaos_property::{Evidence, TraceHash};
 use serde::{Deserialize, Serialize};
-use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
-/// One run, as a line of `runs.jsonl`.
+/// The summary of one run. It is a line of `runs.jsonl`, which [`stored`](super::stored) reads and writes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct RunRecord {
     /// The workload's name.
@@ -39,7 +38,7 @@ pub struct RunRecord {
     pub feedback: Vec<Sighting>,
     #[serde(default, skip_serializing_if = "Progress::is_empty")]
     pub progress: Progress,
-    /// The seed of an exact run's boot. Older files lack it, and mean [that of the seed](chaos::plan::Boot::of).
+    /// The seed of an exact run's boot. None stands for [the boot that the run's seed implies](chaos::plan::Boot::of).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub boot: Option<u64>,
     /// The machine of an exact run that is not valid.
@@ -91,18 +90,18 @@ pub struct RunRecord {
     /// Those that have no field of their own. [`RunRecord::diagnostics`] returns all.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub diagnostics: BTreeSet<Diagnostic>,
-    /// The text of the diagnostics about evidence that it lacks. Older releases stored only this.
-    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    pub caveats: BTreeSet<String>,
     /// The summaries of tests that failed after the first, by name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub also_failed: BTreeMap<String, String>,
     /// Whether a test runner stopped at a failure, before it had run all tests.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub stopped_early: bool,
-    /// Older releases did not store them. [`RunRecord::failures`] makes up for that.
+    /// The run's violations, each with the id of its finding.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub failures: Vec<Failure>,
+    /// Whether `failures` were derived without the execution, so that their ids name no anomaly or crash site.
+    #[serde(skip)]
+    pub has_coarse_ids: bool,
     /// If it repeats a saved failure that its own plan no longer shows, what the neighbours of that plan did.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub verification: Option<Verification>,
@@ -152,9 +151,6 @@ pub struct RunRecord {
 impl RunRecord {
     pub fn diagnostics(&self) -> BTreeSet<Diagnostic> {
         let mut all = self.diagnostics.clone();
-        if all.is_empty() {
-            all.extend(self.caveats.iter().cloned().map(|text| Diagnostic::OlderRelease { text }));
-        }
         all.extend(self.left_out.iter().cloned().map(|fault| Diagnostic::FaultLeftOut { fault }));
         all.extend(
             self.excluded_tests.iter().cloned().map(|test| Diagnostic::TestExcluded { test }),
@@ -170,14 +166,6 @@ impl RunRecord {
     /// The first violation. Others are often its consequences.
     pub fn violation(&self) -> Option<&Violation> {
         foremost(&self.outcomes)
-    }
-
-    pub fn failures(&self) -> Cow<'_, [Failure]> {
-        if !self.failures.is_empty() {
-            return Cow::Borrowed(&self.failures);
-        }
-        let first = |run: &RunRecord| run.violation().map(Failure::without_execution);
-        first(self).into_iter().chain(self.other_failures().filter_map(|it| first(&it))).collect()
     }
 
     /// Whether it has failed, and only by findings that its workload accepts.

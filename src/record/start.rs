@@ -148,7 +148,7 @@ pub struct WorkloadStart {
     /// The name of its target.
     #[serde(default)]
     pub target: String,
-    /// The sizes of its clusters. Earlier releases did not save them, nor the mutant.
+    /// The sizes of the workload's clusters. Empty if they are unknown.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub nodes: BTreeSet<u16>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -174,9 +174,9 @@ pub struct WorkloadStart {
     /// Whether it is one test command.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub test: bool,
-    /// The number of situations in its sweep. Only earlier releases have set the second number.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub sweep: Option<(u64, u64)>,
+    /// The number of situations in the workload's sweep, which tries each fault at each node.
+    #[serde(default, skip_serializing_if = "Option::is_none", with = "super::stored::sweep")]
+    pub sweep: Option<u64>,
     /// What was known about it before its first run.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub diagnostics: BTreeSet<Diagnostic>,
@@ -236,8 +236,8 @@ impl SavedFinding {
 
 /// A saved failure, which later campaigns run first: a line of `regressions.jsonl`, which is sorted.
 ///
-/// Older releases saved only its seed, with the [fingerprint](chaos::plan::Plan::fingerprint) of its plan. If the workload has
-/// changed, the seed gives a different plan, and a valid run proves nothing.
+/// Without `stored`, its plan is sampled from `seed` again. If the workload has changed, that plan has another
+/// [fingerprint](chaos::plan::Plan::fingerprint), and a valid run proves nothing.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Regression {
@@ -248,7 +248,7 @@ pub struct Regression {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mutant: Option<String>,
     pub seed: u64,
-    /// The seed of an exact run's boot. Older files lack it, and mean [that of the seed](chaos::plan::Boot::of).
+    /// The seed of an exact run's boot. None stands for [the boot that `seed` implies](chaos::plan::Boot::of).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub boot: Option<u64>,
     /// The machine of an exact run.

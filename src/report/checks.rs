@@ -30,7 +30,7 @@ impl Checked {
         }
     }
 
-    /// `1,200 operations`. Runs of older releases have no amount.
+    /// How much was checked, such as `1,200 operations`. If no run has counted that, the number of runs.
     pub(super) fn amount(self, property: Property) -> String {
         match (self.amount, self.held + self.violated) {
             (0, 0) => "no evidence".to_owned(),

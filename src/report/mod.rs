@@ -9,18 +9,14 @@ mod cases;
 mod checks;
 pub(crate) mod evidence;
 pub(crate) mod file;
-pub mod folder;
 mod github;
 pub mod html;
 mod index;
-mod journal;
 mod json;
 mod junit;
 mod line_coverage;
 mod pcapng;
 mod recoveries;
-mod regressions;
-pub(crate) mod reproducer;
 #[cfg(test)]
 pub(crate) mod sample;
 mod search;
@@ -29,11 +25,13 @@ mod terminal;
 mod words;
 
 pub use file::FolderError;
-pub use folder::SavedRun;
 pub use github::GitHub;
 pub use index::IndexPage;
-pub use journal::{Journal, RunsFile, Took, begun, ended, is_running, start_of, whole_lines};
 pub use json::{Json, schema};
 pub use junit::JunitFile;
-pub use regressions::{REGRESSIONS, read as read_regressions, write as write_regressions};
+pub use stored::folder::{self, SavedRun};
+pub use stored::journal::{
+    Journal, RunsFile, Took, begun, ended, is_running, start_of, whole_lines,
+};
+pub use stored::regressions::{REGRESSIONS, read as read_regressions, write as write_regressions};
 pub use terminal::Terminal;

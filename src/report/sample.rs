@@ -95,7 +95,14 @@ pub(crate) fn campaign() -> CampaignEnd {
 
 fn totals(start: &CampaignStart, runs: impl IntoIterator<Item = RunRecord>) -> Runs {
     let mut totals = Runs::of(start);
-    runs.into_iter().for_each(|run| totals.add(&run));
+    for mut run in runs {
+        // A test may have changed the outcomes from which the failures were derived.
+        if std::mem::take(&mut run.has_coarse_ids) {
+            run.failures.clear();
+        }
+        crate::record::stored::derive_failures(&mut run);
+        totals.add(&run);
+    }
     totals
 }
 
@@ -153,6 +160,7 @@ fn record(seed: u64, outcomes: Vec<Outcome>) -> RunRecord {
         injections: [].into(),
         also_failed: [].into(),
         failures: Vec::new(),
+        has_coarse_ids: false,
         verification: None,
         stopped_early: false,
         boot: None,
@@ -169,7 +177,6 @@ fn record(seed: u64, outcomes: Vec<Outcome>) -> RunRecord {
         noticed: None,
         left_out: Default::default(),
         excluded_tests: Default::default(),
-        caveats: Default::default(),
         diagnostics: Default::default(),
         refusals: Default::default(),
         indeterminate: Default::default(),

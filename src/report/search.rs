@@ -32,8 +32,7 @@ pub(super) fn caused(end: &CampaignEnd) -> Option<String> {
 /// How much of the sweeps was run, if there are any.
 pub(super) fn sweep(end: &CampaignEnd) -> Option<String> {
     let workloads = || end.start.workloads.iter();
-    let all =
-        workloads().filter_map(|workload| Some(workload.sweep?.0)).reduce(u64::saturating_add)?;
+    let all = workloads().filter_map(|workload| workload.sweep).reduce(u64::saturating_add)?;
     let parts = workloads().filter_map(|workload| end.runs.part(&workload.name));
     let done = parts.map(|part| part.swept).sum::<u64>().min(all);
     Some(format!("{done} of the {} with one fault at one node", words::count(all, "run")))

@@ -90,7 +90,7 @@ pub struct CampaignOptions {
     pub seed: Option<u64>,
     /// Run only random seeds, without the list of situations, the sweep, fault sequences, and faults during startup or at I/O points
     #[arg(long)]
-    #[serde(default = "was_random", skip_serializing_if = "Clone::clone")]
+    #[serde(default = "super::stored::was_random", skip_serializing_if = "Clone::clone")]
     pub random: bool,
     /// Finish all runs of a workload before the next workload starts, instead of alternating
     #[arg(long, requires = "runs")]
@@ -262,11 +262,6 @@ impl WorldOptions {
     }
 }
 
-/// Campaigns that do not say it had no other runs.
-fn was_random() -> bool {
-    true
-}
-
 /// The options as words of a command line, each after a space.
 impl fmt::Display for WorldOptions {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -326,36 +321,5 @@ impl EngineOptions {
     /// Whether the campaign runs on this machine alone.
     pub fn is_local(&self) -> bool {
         self.on.is_none()
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::CampaignOptions;
-    use crate::campaign::config::saved::SavedOptions;
-
-    /// As `campaign.json` has held it since version 0.1.0.
-    const SAVED: &str = r#"{
-        "args": {
-            "workloads": ["w.yaml"], "runs": 4, "budget": null, "run_timeout": null,
-            "until_fail": false, "shard": "1/2", "resume": null, "jobs": null, "seed": 3,
-            "sequential": false, "verbose": false, "fail_fast": false, "keep": false,
-            "keep_regressions": false, "no_regressions": false, "no_shrink": true,
-            "out": "reports", "mutant": "no-dedupe",
-            "report": { "junit": null, "format": "Text" },
-            "world": { "sim": true, "isolation": "Auto", "data_dir": null },
-            "node_args": []
-        },
-        "workloads": [{ "file": "w.yaml", "text": "target: raft" }]
-    }"#;
-
-    #[test]
-    fn campaigns_of_earlier_versions_can_be_resumed() {
-        let saved: SavedOptions = serde_json::from_str(SAVED).unwrap();
-        let CampaignOptions { runs, shard, seed, world, .. } = &saved.options;
-        assert_eq!((*runs, *seed, world.sim), ("4".parse().ok(), Some(3), true));
-        assert_eq!(shard.map(|shard| shard.to_string()).as_deref(), Some("1/2"));
-        let again: serde_json::Value = serde_json::to_value(&saved).unwrap();
-        assert_eq!(again, serde_json::from_str::<serde_json::Value>(SAVED).unwrap());
     }
 }

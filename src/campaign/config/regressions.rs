@@ -1,9 +1,9 @@
 //! Findings that are saved next to their workloads, so that later campaigns start with them.
 
 use super::options::CampaignOptions;
-use super::saved::SavedOptions;
 use super::shipped;
 use super::sources::Sources;
+use super::stored::SavedOptions;
 use super::workloads::WorkloadText;
 use crate::campaign::failure::{Blame, Failure};
 use crate::output::print_error;

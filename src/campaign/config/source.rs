@@ -73,7 +73,7 @@ impl Source {
                     test: own.target.is_test(),
                     diagnostics: own.diagnostics.clone(),
                     unchecked: chaos::workload::unchecked(own),
-                    // Neither the simulator nor older releases count reactions.
+                    // Only reactions can refute such a gap, and the simulator counts none.
                     possible_gaps: match own.sampling.counts_reactions()
                         && !options.world.kind().is_quick()
                     {
@@ -82,8 +82,8 @@ impl Source {
                     },
                     accepted: own.accepted.clone(),
                     allowed_warnings: own.allowed_warnings.clone(),
-                    sweep: Some((search::sweep_length(own, options.world.kind()), 0))
-                        .filter(|it| it.0 > 0 && !options.random),
+                    sweep: Some(search::sweep_length(own, options.world.kind()))
+                        .filter(|length| *length > 0 && !options.random),
                 })
                 .collect(),
             Source::Replay(plan) => vec![replayed(plan)],

@@ -220,7 +220,7 @@ impl Sources {
     pub fn edits_since(&self, folder: &Path) -> BTreeMap<PathBuf, Edit> {
         let mut edits = BTreeMap::new();
         let Ok(Sources(before)) = read_json(&folder.join(FILE)) else {
-            // Only a measured counterexample has the file, and none of an earlier release.
+            // Only a measured counterexample has the file. Without its hashes, the modification times decide.
             let saved = modified(&folder.join("plan.json"));
             let newer = self.paths().filter(|path| modified(path) > saved);
             return newer.map(|path| (path.clone(), Edit::Changed)).collect();

@@ -120,7 +120,8 @@ impl Spec {
         Some((title, claim))
     }
 
-    /// The plan that a run had, unless it could not be stored. A resumed campaign may have runs of a release that chose other boots.
+    /// The plan that a run had, unless it could not be stored. Its boot comes from the record, because a resumed
+    /// campaign may assign boots differently.
     pub fn plan_of(&self, run: &RunRecord) -> Option<Plan> {
         if run.lineage.is_some() {
             return read_plan(&self.start.out.join(run.folder.as_ref()?).join("plan.json")).ok();

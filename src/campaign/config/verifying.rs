@@ -2,7 +2,7 @@
 
 use super::changes::Changes;
 use super::options::{CampaignOptions, WorldOptions};
-use super::saved::SavedOptions;
+use super::stored::SavedOptions;
 use super::workloads::WorkloadText;
 use super::{regressions, shipped};
 use crate::campaign::failure::{Blame, Failure};

@@ -10,7 +10,7 @@ use crate::campaign::store::results::Results;
 use crate::campaign::worlds::trials::TrialWorld;
 use crate::record::{CampaignEvent, Finding, ShrunkRun, State};
 use crate::report::folder::{SHRUNK, link_shrunk};
-use crate::report::reproducer::Reproducer;
+use crate::report::stored::reproducer::Reproducer;
 use chaos::check::foremost;
 use chaos::diagnostic::Step;
 use chaos::facts::Recorded;
@@ -263,7 +263,7 @@ impl Examiner<'_> {
 
 /// The name of a counterexample's folder, in that of its run.
 fn folder_name(subject: &Subject) -> String {
-    if subject.run.failures().first() == Some(&subject.failure) {
+    if subject.run.failures.first() == Some(&subject.failure) {
         return SHRUNK.to_owned();
     }
     format!("{SHRUNK}-{:08x}", fnv1a(subject.failure.id.symptom().as_bytes()) as u32)

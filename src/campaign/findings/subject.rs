@@ -30,9 +30,8 @@ impl Subject {
             is_shrunk: false,
             passes: PassLog::default(),
         });
-        // The id of an older release's failure does not have its anomaly or crash site.
         let signature = match failure.property() {
-            Some(property) if run.failures.is_empty() => Signature::any(property),
+            Some(property) if run.has_coarse_ids => Signature::any(property),
             _ => finding.saved().signature(),
         };
         Subject { run, failure, signature, cause }

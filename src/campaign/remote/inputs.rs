@@ -6,8 +6,8 @@
 
 use super::project::{Project, entries};
 use crate::campaign::config::options::EngineOption;
-use crate::campaign::config::saved::SavedOptions;
 use crate::campaign::config::spec::Spec;
+use crate::campaign::config::stored::SavedOptions;
 use crate::output::print_error;
 use crate::platform;
 use crate::targets::builtin;
@@ -21,7 +21,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::env;
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::{self, Read, Write};
 use std::path::{Component, Path, PathBuf};
 use std::time::SystemTime;
@@ -253,14 +253,6 @@ impl Inputs {
         let mut file = tempfile::NamedTempFile::new_in(campaign)?;
         file.write_all(&serde_json::to_vec(self)?)?;
         Ok(file.persist(campaign.join(INPUTS)).map(drop)?)
-    }
-
-    /// The campaigns of earlier releases have none.
-    pub(in crate::campaign) fn read(campaign: &Path) -> io::Result<Inputs> {
-        match fs::read(campaign.join(INPUTS)) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Inputs::default()),
-            bytes => Ok(serde_json::from_slice(&bytes?)?),
-        }
     }
 
     /// Compares them with this machine. The error says why its runs would be about other code.

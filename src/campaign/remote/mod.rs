@@ -25,6 +25,7 @@ pub mod pod;
 mod project;
 mod shards;
 mod slurm;
+mod stored;
 #[cfg(test)]
 mod tests;
 

@@ -15,7 +15,7 @@ use super::inputs::{CACHE, CHAOS, Inputs, KERNEL, build, hash};
 use super::parcel::{Parcel, unpack};
 use crate::campaign::interrupt_on_signals;
 use crate::campaign::store::folders::{inside, stored_plan};
-use crate::record::RunRecord;
+use crate::record::stored::read_run;
 use clap::Subcommand;
 use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
 use serde::{Deserialize, Serialize};
@@ -192,7 +192,7 @@ fn take(shard: &Path, known: u64, to: impl Write) -> io::Result<()> {
         journal.seek(SeekFrom::Start(known))?;
         let (mut journal, mut line) = (BufReader::new(journal), Vec::new());
         while journal.read_until(b'\n', &mut line)? > 0 && line.ends_with(b"\n") && size < PIECE {
-            let run = serde_json::from_slice::<RunRecord>(&line).ok();
+            let run = read_run(&line);
             if let Some(file) = run.as_ref().and_then(|run| stored_plan(run, shard)) {
                 let plan = fs::read(shard.join(&file))?;
                 parcel.file(file, &plan)?;

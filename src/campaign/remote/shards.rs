@@ -11,7 +11,8 @@ use crate::campaign::config::order::{self, Order, Turn};
 use crate::campaign::config::replay_command::ReplayCommand;
 use crate::campaign::store::folders::{inside, stored_plan};
 use crate::campaign::store::results::Results;
-use crate::record::{CampaignStart, RunRecord};
+use crate::record::CampaignStart;
+use crate::record::stored::read_run;
 use crate::report::{ended, start_of};
 use chaos::diagnostic::Diagnostic;
 use chaos_node::Nanos;
@@ -333,7 +334,7 @@ impl Shard {
                 break;
             }
             self.read += line.len() as u64;
-            let Ok(mut run) = serde_json::from_slice::<RunRecord>(&line) else { continue };
+            let Some(mut run) = read_run(&line) else { continue };
             if !self.counted.insert(start.turn(&run.workload, run.seed)) {
                 continue;
             }

@@ -1,8 +1,7 @@
 //! Hands out the plans of a campaign: saved failures, and what the [search](chaos::search) of each workload proposes.
 //!
 //! A run whose plan depends on results that are still missing waits, and other workloads go first. A resumed campaign
-//! repeats its proposals with the stored results, and so continues as it would have. Later runs of an earlier release
-//! keep their places, and tell the search nothing.
+//! repeats its proposals with the stored results, and so continues as it would have.
 
 use crate::campaign::config::order::{MIN_CAMPAIGN_RUNS, Order, Turn};
 use crate::campaign::config::source::Source;
@@ -61,7 +60,7 @@ impl<'a> Planner<'a> {
             } else if !self.spec.order.done.contains(&turn) {
                 return Some((turn, self.propose(turn)));
             } else if let Some(run) = self.recalled.remove(&turn)
-                && is_known(&run)
+                && run.informs_search()
             {
                 let mut plan = self.propose(turn).unwrap_or_else(|| self.spec.plan(turn));
                 plan.baseline.observe = run.observed.unwrap_or_default();
@@ -202,14 +201,9 @@ impl<'a> Planner<'a> {
     }
 }
 
-/// Whether the search has planned a run. The first one, which measures the size of values, is alike in all releases.
-fn is_known(run: &RunRecord) -> bool {
-    run.progress.generator.is_some() || run.progress.value_size.is_some()
-}
-
 /// What the search learns from a run.
 pub fn result(plan: &Plan, run: &RunRecord) -> Option<RunResult> {
-    is_known(run).then(|| RunResult {
+    run.informs_search().then(|| RunResult {
         plan: Plan { clients: Vec::new(), ..plan.clone() },
         reached: run.feedback.clone(),
         progress: run.progress.clone(),

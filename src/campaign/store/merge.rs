@@ -8,7 +8,7 @@ use crate::campaign::config::options::{CampaignOptions, ReportOptions};
 use crate::campaign::config::order::Shard;
 use crate::campaign::config::regressions::RegressionSink;
 use crate::campaign::config::replay_command::ReplayCommand;
-use crate::campaign::config::saved::SavedOptions;
+use crate::campaign::config::stored::SavedOptions;
 use crate::campaign::failure::{Blame, Failure};
 use crate::record::{
     CampaignEnd, CampaignEvent, CampaignKind, CampaignStart, Remark, RunRecord, Runs, ShrunkRun,

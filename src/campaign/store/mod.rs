@@ -2,9 +2,9 @@
 
 pub mod coverage;
 pub mod folders;
+mod injections;
 pub mod logged_error;
 pub mod merge;
-mod refusals;
 pub mod results;
 pub mod run_record;
 pub mod sinks;

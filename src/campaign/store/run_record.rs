@@ -1,10 +1,11 @@
 //! Saves a checked run, and sums it up as a record.
 
 use super::coverage::{reached, services};
-use super::refusals::{injections, left_out, not_injected, reasons};
+use super::injections::{injections, left_out, not_injected};
 use crate::campaign::config::options::WorldOptions;
 use crate::campaign::config::replay_command::ReplayCommand;
 use crate::campaign::config::spec::Spec;
+use crate::record::stored::reasons;
 use crate::record::{Coverage, FaultCounts, OperationCounts, RunRecord, Status, cases};
 use crate::report;
 use chaos::check::allowed_loss::Excused;
@@ -12,7 +13,6 @@ use chaos::check::{
     Costs, Outcome, Reactions, Violation, diagnostics, excused_losses, foremost, missed_reaction,
     noticed, recoveries,
 };
-use chaos::diagnostic::Diagnostic;
 use chaos::facts::Recorded;
 use chaos::facts::notes::SuiteResult;
 use chaos::faults::before_drill;
@@ -68,7 +68,6 @@ impl Store<'_> {
         let is_valid = status == Status::Valid;
         let recoveries = if is_valid { recoveries(plan, execution) } else { Vec::new() };
         let diagnostics = diagnostics(plan, execution, status, &recoveries);
-        let lacking = diagnostics.iter().filter(|it| it.needs_every_run());
         RunRecord {
             workload: plan.workload.clone(),
             seed: plan.id(),
@@ -97,7 +96,6 @@ impl Store<'_> {
             observed: Some(plan.baseline.observe).filter(|time| *time > Nanos::ZERO),
             reached: reached(execution, self.spec.start.marks.get(&plan.target.name)),
             tests: cases::tests(plan, execution),
-            caveats: lacking.map(Diagnostic::with_fix).collect(),
             diagnostics,
             stopped_early: cases::stopped_early(execution),
             also_failed: cases::also_failed(plan, execution),
@@ -108,6 +106,7 @@ impl Store<'_> {
                 .map(|(_, it)| it.excluded)
                 .unwrap_or_default(),
             failures: Vec::new(),
+            has_coarse_ids: false,
             verification: None,
             assertions: cases::assertions(execution),
             // Simulated systems are compared by other means.

@@ -16,7 +16,7 @@ use crate::record::CampaignEnd;
 use crate::report::folder::{
     SavedRun, read_environment, read_origin, read_plan, read_without_messages,
 };
-use crate::report::stored::run_in;
+use crate::report::stored::{lists_all_programs, run_in};
 use crate::shell::quoted;
 use anyhow::anyhow;
 use chaos::faults::Trouble;
@@ -64,8 +64,7 @@ pub(super) fn replay(mut args: ReplayArgs, targets: &Targets) -> Result<ExitCode
     changes
         .iter_mut()
         .for_each(|changes| changes.extend(variables.iter().map(|it| format!("{it} was set"))));
-    // Older runs list only the programs that the tester started.
-    let complete = saved.filter(|_| read_environment(&args.what).is_some());
+    let complete = if lists_all_programs(&args.what) { saved } else { None };
     let finished = repeat(plan, args, changes, targets)?;
     if let Some(variables) = variables {
         compare_outcomes(&variables, is_only_change, &finished.end);

@@ -1,7 +1,19 @@
 //! The stored form of records, and the conversion of what earlier releases stored.
+//!
+//! A field that an earlier release lacks has `#[serde(default)]`. That is all it needs, unless this module converts it:
+//!
+//! * The `nodes` and the `mutant` of a workload are then unknown, and so is the amount that a property has checked.
+//! * An exact run or regression without a `boot` had the boot that its seed implies.
+//! * A [regression](super::Regression) without a stored plan has a seed and the fingerprint of that seed's plan.
 
+mod reasons;
+mod run;
 mod start;
 
+pub use reasons::{reasons, unexplained_response};
+#[cfg(test)]
+pub(crate) use run::derive_failures;
+pub use run::{read_run, write_run};
 pub(super) use start::StoredStart;
 
 use chaos::diagnostic::Diagnostic;
@@ -13,4 +25,18 @@ fn or_sentences(diagnostics: BTreeSet<Diagnostic>, sentences: Vec<String>) -> BT
         return diagnostics;
     }
     sentences.into_iter().map(|text| Diagnostic::OlderRelease { text }).collect()
+}
+
+/// The length of a workload's sweep is stored as a pair. Only earlier releases have set the second number.
+pub(super) mod sweep {
+    use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+    #[allow(clippy::ref_option, reason = "serde passes a reference to the field")]
+    pub fn serialize<S: Serializer>(length: &Option<u64>, to: S) -> Result<S::Ok, S::Error> {
+        length.map(|length| (length, 0)).serialize(to)
+    }
+
+    pub fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Option<u64>, D::Error> {
+        Ok(Option::<(u64, u64)>::deserialize(from)?.map(|(length, _)| length))
+    }
 }

@@ -4,13 +4,12 @@ use super::chosen::{Group, Place, Shared};
 use super::tally::Tally;
 use super::times::Times;
 use crate::record::run::{Injections, OperationCounts, RunRecord, Services};
+use crate::record::stored::unexplained_response;
 use chaos::check::PropertyExt;
 use chaos::check::allowed_loss::Excused;
 use chaos::check::{Property, Reactions, Status, Verdict, Violation, ViolationKind, foremost};
-use chaos::client::Completion;
 use chaos::diagnostic::Diagnostic;
 use chaos::facts::machine_log::Feature;
-use chaos::facts::notes::ServiceKind;
 use chaos::finding::{Failure, Id};
 use chaos::search::{LIST, SWEEP};
 use std::collections::{BTreeMap, BTreeSet};
@@ -127,11 +126,7 @@ impl Part {
         let run = shared.run;
         self.tally.add(run);
         match run.lineage.as_ref().map(|lineage| lineage.strategy.as_str()) {
-            Some(SWEEP) if run.progress.generator.is_some() => {
-                self.swept +=
-                    run.progress.episodes.iter().filter(|is_tried| **is_tried).count() as u64;
-            }
-            Some(SWEEP) => self.swept += u64::from(run.status != Status::Unknown),
+            Some(SWEEP) => self.swept += run.swept_situations(),
             Some(LIST) => {}
             _ => self.ordinary_operations.add(run.operations),
         }
@@ -147,9 +142,7 @@ impl Part {
         for (name, own) in &run.services {
             let service = self.services.entry(name.clone()).or_default();
             service.is_job |= own.is_job;
-            // Older releases stored only that.
-            service.kind =
-                service.kind.max(if own.is_job { Some(ServiceKind::Job) } else { own.kind });
+            service.kind = service.kind.max(own.kind);
             own.faults.iter().for_each(|(kind, count)| {
                 *service.faults.entry(kind.clone()).or_default() += count;
             });
@@ -221,7 +214,7 @@ impl Part {
         }
         // A wide id may stand for several failures of one run.
         let mut counted = BTreeSet::new();
-        for it in shared.run.failures().iter() {
+        for it in &shared.run.failures {
             if let Some(symptom) = &it.follows {
                 self.consequences.entry(symptom.clone()).or_default().extend(it.property());
                 continue;
@@ -262,7 +255,7 @@ impl Part {
         self.weaker_promise =
             self.weaker_promise.into_iter().chain(run.weaker_promise).reduce(Excused::plus);
         for (reason, count) in &run.indeterminate {
-            if let Some((Completion::UNEXPLAINED, response)) = reason.split_once(": ") {
+            if let Some(response) = unexplained_response(reason) {
                 let fits =
                     self.unexplained.len() < MOST_KINDS || self.unexplained.contains_key(response);
                 *self

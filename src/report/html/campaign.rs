@@ -7,8 +7,8 @@ use super::{Stage, findings, href, page, place, with_code};
 use crate::record::{
     CampaignEnd, CampaignStart, Expectation, RunRecord, Runs, Status, Tally, WorkloadStart,
 };
+use crate::report::REGRESSIONS;
 use crate::report::folder::PAGE;
-use crate::report::regressions::REGRESSIONS;
 use crate::report::{recoveries, words};
 use crate::shell::quoted;
 use chaos::diagnostic::{Diagnostic, Severity};

@@ -1,5 +1,5 @@
-//! The section that `chaos why` adds to the report of a run. It needs no script, and brings its own style, because an
-//! older chaos may have written the rest.
+//! The section that `chaos why` adds to the report of a run. It needs no script, and brings its own style, because
+//! another build of chaos may have written the rest of the report.
 
 use super::with_code;
 use crate::report::words;

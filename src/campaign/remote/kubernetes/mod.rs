@@ -182,7 +182,7 @@ impl Engine for Kubernetes {
         let (mut jobs, mut obsolete, mut events) = (Jobs::new(), Vec::new(), None);
         for job in of_kind("Job").filter(|job| !is_deleted(job)) {
             let name = text(job, "/metadata/name");
-            // The job of an earlier release has several shards, and no such annotation.
+            // A job is obsolete if its annotation names no shard, or a shard that another job has.
             let Some(shard) =
                 text(job, SHARD).parse().ok().filter(|shard| !jobs.contains_key(shard))
             else {

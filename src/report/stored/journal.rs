@@ -4,11 +4,12 @@
 //! line. `--resume` repeats runs without a complete line. Lines are not synced one by one: a power cut
 //! may lose the last seconds. `campaign.json` counts the runs, so a journal that has lost some is recognized.
 
-use super::file::{self, FolderError, MOST_JSON, json, known_version, read_json, refused};
+use crate::record::stored::{read_run, write_run};
 use crate::record::{
     CampaignEnd, CampaignEvent, CampaignStart, Cause, Control, Remark, RunRecord, ShrunkRun, Sink,
     Tally,
 };
+use crate::report::file::{self, FolderError, MOST_JSON, json, known_version, read_json, refused};
 use chaos::check::Status;
 use chaos::experiment::verification::Verification;
 use chaos::world::WorldKind;
@@ -63,7 +64,7 @@ impl RunsFile {
     fn record(&mut self, record: &RunRecord) -> io::Result<()> {
         let Some(runs) = &mut self.runs else { return Ok(()) };
         let mut line = if self.torn { vec![b'\n'] } else { Vec::new() };
-        serde_json::to_writer(&mut line, record)?;
+        write_run(&mut line, record)?;
         line.push(b'\n');
         self.torn = true;
         runs.write_all(&line).map_err(refused(&self.path))?;
@@ -327,7 +328,7 @@ impl Journal {
             let mut line = Vec::new();
             // An error ends the file, so the runs behind it count as lost.
             (&mut lines).take(MOST_JSON).read_until(b'\n', &mut line).ok()?;
-            let run = serde_json::from_slice::<RunRecord>(line.strip_suffix(b"\n")?).ok();
+            let run = read_run(line.strip_suffix(b"\n")?);
             Some(run.filter(|run| {
                 let workload = start.position(&run.workload);
                 workload < start.workloads.len() && known.insert((workload, run.seed))
@@ -522,7 +523,7 @@ mod tests {
             file.event(&CampaignEvent::RunEnded(Box::new(run.clone()))).unwrap();
             let text = fs::read_to_string(end.start.out.join("runs.jsonl")).unwrap();
             let runs: Vec<RunRecord> =
-                text.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
+                text.lines().map(|line| super::read_run(line.as_bytes()).unwrap()).collect();
             assert_eq!(runs, sample::runs(&end)[..=number]);
         }
         file.event(&CampaignEvent::Ended(Box::new(end))).unwrap();

@@ -1,8 +1,8 @@
 //! `finding.json` in the folder of a counterexample: what `chaos replay --verify` needs.
 
-use super::file::{self, FolderError, json, read_json};
 use super::folder::read_without_messages;
 use crate::record::SavedFinding;
+use crate::report::file::{self, FolderError, json, read_json};
 use chaos::experiment::Witness;
 use chaos::finding::Case;
 use chaos::plan::Plan;

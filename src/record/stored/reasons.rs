@@ -1,14 +1,13 @@
-//! Why operations did not succeed, and why faults were refused. No check doubts most refusals, so the reader of a summary must see them.
+//! Groups the operations that did not succeed by their reason. No check doubts most refusals, so a summary must show them.
+//!
+//! The format of histories has only a sentence for the error of an operation, so this module parses those sentences.
 
-use crate::record::Injections;
 use chaos::client::Completion;
-use chaos::faults::unsupported::is_left_out;
-use chaos::faults::{refusal, was_injected};
 use chaos::plan::Names;
 use chaos_checker::{Event, EventType};
 use chaos_node::NodeId;
 use chaos_property::{Execution, FaultRecord};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
 const MOST_REASONS: usize = 12;
@@ -48,28 +47,9 @@ fn has_injected(fault: &FaultRecord, end: &Event, response: &str) -> bool {
         && status(&fault.what).is_some_and(|injected| status(response) == Some(injected))
 }
 
-/// The faults that the world cannot make.
-pub fn left_out(faults: &[FaultRecord]) -> BTreeSet<String> {
-    let missed = faults.iter().filter(|fault| is_left_out(fault));
-    missed.map(|fault| fault.what.clone()).collect()
-}
-
-/// The first fault of a run that failed with an error, if none was injected. The error is part of its description.
-pub fn not_injected(faults: &[FaultRecord]) -> Option<String> {
-    let failed = faults.iter().find(|it| it.applied.is_some() || refusal(it).is_some());
-    failed.filter(|_| !faults.iter().any(was_injected)).map(|fault| fault.what.clone())
-}
-
-/// By the kind of fault.
-pub fn injections(faults: &[FaultRecord]) -> BTreeMap<String, Injections> {
-    let mut kinds = BTreeMap::<String, Injections>::new();
-    for fault in faults.iter().filter(|fault| !is_left_out(fault)) {
-        let injected = was_injected(fault);
-        let failed = fault.applied.is_some() && !injected;
-        let one = Injections { due: 1, injected: injected.into(), failed: failed.into() };
-        kinds.entry(fault.kind.clone()).or_default().add(one);
-    }
-    kinds
+/// The response in a reason from [`reasons`], if no rule of the workload explains it.
+pub fn unexplained_response(reason: &str) -> Option<&str> {
+    reason.strip_prefix(Completion::UNEXPLAINED)?.strip_prefix(": ")
 }
 
 /// The reason without the names and numbers that differ each time. An HTTP status stays.

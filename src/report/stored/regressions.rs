@@ -1,8 +1,8 @@
 //! `regressions.jsonl`: a line for each known failure, in a stable order, so that it can be committed
 //! beside the workloads and merged like any text.
 
-use super::file::{self, FolderError};
 use crate::record::Regression;
+use crate::report::file::{self, FolderError};
 use std::io;
 use std::path::Path;
 

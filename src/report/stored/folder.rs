@@ -19,13 +19,13 @@
 //! shrunk/        the same for the smallest case that was found, if the run was shrunk
 //! ```
 
-use super::file::{
-    self, FolderError, MOST_JSON, MOST_LINES, json, json_lines, known_version, read_json, refused,
-};
-use super::{html, pcapng, words};
 #[cfg(backend)]
 use crate::platform::exact::Environment;
 use crate::record::{SavedFailure, ShrunkRun, Status};
+use crate::report::file::{
+    self, FolderError, MOST_JSON, MOST_LINES, json, json_lines, known_version, read_json, refused,
+};
+use crate::report::{html, pcapng, words};
 #[cfg(backend)]
 use crate::why::Finding;
 use chaos::check::{Outcome, foremost};

@@ -89,3 +89,38 @@ impl SavedOptions {
         Ok(())
     }
 }
+
+/// The default of `random` in a recipe. Earlier releases had no search, so all their runs were random.
+pub(super) fn was_random() -> bool {
+    true
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{CampaignOptions, SavedOptions};
+
+    /// As `campaign.json` has held it since version 0.1.0.
+    const SAVED: &str = r#"{
+        "args": {
+            "workloads": ["w.yaml"], "runs": 4, "budget": null, "run_timeout": null,
+            "until_fail": false, "shard": "1/2", "resume": null, "jobs": null, "seed": 3,
+            "sequential": false, "verbose": false, "fail_fast": false, "keep": false,
+            "keep_regressions": false, "no_regressions": false, "no_shrink": true,
+            "out": "reports", "mutant": "no-dedupe",
+            "report": { "junit": null, "format": "Text" },
+            "world": { "sim": true, "isolation": "Auto", "data_dir": null },
+            "node_args": []
+        },
+        "workloads": [{ "file": "w.yaml", "text": "target: raft" }]
+    }"#;
+
+    #[test]
+    fn campaigns_of_earlier_versions_can_be_resumed() {
+        let saved: SavedOptions = serde_json::from_str(SAVED).unwrap();
+        let CampaignOptions { runs, shard, seed, world, .. } = &saved.options;
+        assert_eq!((*runs, *seed, world.sim), ("4".parse().ok(), Some(3), true));
+        assert_eq!(shard.map(|shard| shard.to_string()).as_deref(), Some("1/2"));
+        let again: serde_json::Value = serde_json::to_value(&saved).unwrap();
+        assert_eq!(again, serde_json::from_str::<serde_json::Value>(SAVED).unwrap());
+    }
+}

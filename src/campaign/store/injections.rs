@@ -1,0 +1,31 @@
+//! Counts which faults of a run were injected, and which were refused or left out.
+
+use crate::record::Injections;
+use chaos::faults::unsupported::is_left_out;
+use chaos::faults::{refusal, was_injected};
+use chaos_property::FaultRecord;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The faults that the world cannot make.
+pub fn left_out(faults: &[FaultRecord]) -> BTreeSet<String> {
+    let missed = faults.iter().filter(|fault| is_left_out(fault));
+    missed.map(|fault| fault.what.clone()).collect()
+}
+
+/// The first fault of a run that failed with an error, if none was injected. The error is part of its description.
+pub fn not_injected(faults: &[FaultRecord]) -> Option<String> {
+    let failed = faults.iter().find(|it| it.applied.is_some() || refusal(it).is_some());
+    failed.filter(|_| !faults.iter().any(was_injected)).map(|fault| fault.what.clone())
+}
+
+/// By the kind of fault.
+pub fn injections(faults: &[FaultRecord]) -> BTreeMap<String, Injections> {
+    let mut kinds = BTreeMap::<String, Injections>::new();
+    for fault in faults.iter().filter(|fault| !is_left_out(fault)) {
+        let injected = was_injected(fault);
+        let failed = fault.applied.is_some() && !injected;
+        let one = Injections { due: 1, injected: injected.into(), failed: failed.into() };
+        kinds.entry(fault.kind.clone()).or_default().add(one);
+    }
+    kinds
+}
