@@ -7,6 +7,7 @@ use std::fs;
 use std::path::Path;
 
 /// A folder with the run `calm`, which is valid, and the run `bad`, which is not linearizable.
+/// `export/run.yaml` says how `bad` was made.
 fn home() -> Home {
     let home = Home::with(CALM);
     home.chaos(&["run", "w.yaml", "--sim", "--seed", "1", "-n", "1", "--keep"]).code(0);
@@ -51,7 +52,7 @@ fn exported_histories_keep_their_verdict() {
         }
     }
     let edn = home.read("bad.jepsen");
-    let first = r#"{:type :invoke, :f :put, :value ["k3" "\"1\\8\n\t\u001b\u2028}, :type é"], :process 0, :time 216947392, :index 0}"#;
+    let first = r#"{:type :invoke, :f :put, :value ["k3" "\"1\\8\n\t\u001b\u2028}, :type é"], :process 0, :time 212512889, :index 0}"#;
     assert_eq!(edn.lines().next(), Some(first));
     // Knossos takes the value of a write from its completion.
     assert!(!edn.contains(":f :put, :value [\"k1\" nil]"), "{edn}");
