@@ -42,7 +42,7 @@ mod tests {
     use crate::report::sample;
     use chaos::check::{Property, Status, check};
     use chaos::facts::Recorded;
-    use chaos::plan::Plan;
+
     use chaos::testing::{Trace, plan};
     use chaos_checker::{Budget, Kind};
     use chaos_node::{APIS, Nanos, Observation, Profile};
@@ -65,7 +65,8 @@ mod tests {
         let mut execution = Recorded::from(Execution { phases, ..trace.execution(3) });
         execution.nodes.fill(NodeRecord::default());
         for property in Property::all() {
-            let plan = Plan { checks: vec![*property], final_reads: Vec::new(), ..plan() };
+            let plan =
+                plan().with_checks(vec![*property]).edited(|new| new.load.final_reads = Vec::new());
             let outcomes = check(&plan, &execution, &Budget::default());
             assert_eq!(outcomes[0].checked, Some(0), "{property}: {:?}", outcomes[0].verdict);
             let mut end = sample::campaign();

@@ -40,7 +40,7 @@ pub use {
     chaos_network::{self as network, clock},
     chaos_plan::{
         crash_reports, diagnostic, election, facts, faults, interrupt, notation, plan, stack_trace,
-        targets, vocabulary,
+        stored, targets, vocabulary,
     },
     chaos_run::{driver, nemesis, world},
     chaos_text::{known_secrets, secret_names, secrets, text},

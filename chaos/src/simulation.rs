@@ -111,11 +111,11 @@ impl Simulation {
             None => println!("{}", runs.summary()),
             Some((plan, violation)) => {
                 let (sentence, story) = runs.tell(&plan, &violation);
-                let kept = match seeds.keep(plan.seed, &sentence) {
+                let kept = match seeds.keep(plan.id.seed, &sentence) {
                     Ok(()) => format!("{FILE} keeps the seed, and later tests try it first."),
                     Err(error) => format!("{FILE} could not be written: {error}"),
                 };
-                let replay = replay(plan.seed);
+                let replay = replay(plan.id.seed);
                 panic!("{sentence}\n\n{story}\n\n{sentence}\n{kept}\n{replay}");
             }
         }
@@ -133,10 +133,10 @@ impl Simulation {
     pub fn assert_violates(self, property: &str) {
         let mut runs = self.prepare();
         let property = Property::parse(property).unwrap_or_else(|mistake| panic!("{mistake}"));
-        let own = runs.workload.checks.iter().find(|check| **check == property);
-        runs.workload.checks = vec![*own.unwrap_or(&property)];
+        let own = runs.workload.oracle.checks.iter().find(|check| **check == property);
+        runs.workload.oracle.checks = vec![*own.unwrap_or(&property)];
         match runs.first_violation(&Seeds::none()) {
-            Some((plan, violation)) => println!("seed {}: {}", plan.seed, violation.summary),
+            Some((plan, violation)) => println!("seed {}: {}", plan.id.seed, violation.summary),
             None => panic!("{} did not violate {property}: {}", runs.name(), runs.summary()),
         }
     }
@@ -159,9 +159,9 @@ impl Simulation {
         // Properties are equal if their names are.
         let own: Vec<Property> =
             self.properties.iter().copied().map(Property::defined_by).collect();
-        workload.checks.retain(|check| !own.contains(check));
+        workload.oracle.checks.retain(|check| !own.contains(check));
         workload.conditions.retain(|(check, _)| !own.contains(check));
-        workload.checks.extend(own);
+        workload.oracle.checks.extend(own);
         workload.target.mutant = self.mutant.or(workload.target.mutant);
         if let Err(mistake) = draw::plan(&workload, 0).check(&targets) {
             panic!("{mistake}");
@@ -304,8 +304,8 @@ impl Totals {
             return;
         };
         let mut first = lock(&self.unknown);
-        if first.as_ref().is_none_or(|(seed, _)| *seed > plan.seed) {
-            *first = Some((plan.seed, reason.clone()));
+        if first.as_ref().is_none_or(|(seed, _)| *seed > plan.id.seed) {
+            *first = Some((plan.id.seed, reason.clone()));
         }
     }
 }

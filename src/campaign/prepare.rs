@@ -261,8 +261,8 @@ impl Campaign {
 }
 
 fn start_of_replay(plan: &Plan, kind: CampaignKind) -> CampaignStart {
-    let workload = format!("replay-{}", plan.workload);
-    CampaignStart { workload, seed: plan.id(), kind, ..CampaignStart::default() }
+    let workload = format!("replay-{}", plan.id.workload);
+    CampaignStart { workload, seed: plan.run_id(), kind, ..CampaignStart::default() }
 }
 
 /// How the run in the folder on the command line failed, if it did.
@@ -279,7 +279,7 @@ fn saved_failure(
 fn reopen(folder: &Path, finding: &SavedFinding, plan: &Plan) -> Result<(Journal, File), Failure> {
     let (journal, file) = Journal::open(folder).usage()?;
     let folder = folder.display();
-    if (journal.start.verifies(), journal.start.seed) != (Some(finding), plan.id()) {
+    if (journal.start.verifies(), journal.start.seed) != (Some(finding), plan.run_id()) {
         return Err(anyhow!("{folder}: this is not a verification of that counterexample")).usage();
     }
     if journal.ended {

@@ -266,7 +266,7 @@ impl<'a, T> Scheduler<'a, T> {
     fn label(&self, number: usize, plan: &Plan) -> String {
         match lock(&self.state).running.get(&number) {
             Some((_, trial)) => format!("trial {number} ({:?})", trial.purpose),
-            None if number == RUN => format!("run {}", plan.id()),
+            None if number == RUN => format!("run {}", plan.run_id()),
             None => format!("trial {number}"),
         }
     }
@@ -329,7 +329,7 @@ impl<T> Batch for Scheduler<'_, T> {
     fn is_at(&self, number: usize, plan: &Plan, status: RunStatus, time: Nanos) {
         let status = if plan.target.is_test() { status.of_test_command() } else { status };
         (self.show)(&CampaignEvent::IsAt {
-            seed: (number == RUN).then(|| plan.id()),
+            seed: (number == RUN).then(|| plan.run_id()),
             status,
             time,
         });
@@ -403,7 +403,7 @@ mod tests {
                     assert!(!waited.unwrap().1.timed_out(), "the trials do not overlap");
                 }
                 let mut execution = Recorded::default();
-                execution.phases.end = plan.recovery;
+                execution.phases.end = plan.oracle.recovery;
                 batch.ended(number, plan, execution);
                 ControlFlow::Continue(())
             });
@@ -415,7 +415,7 @@ mod tests {
     }
 
     fn experiment() -> Experiment<Measurement> {
-        let plan = Plan { checks: vec![Property::RECOVERY], ..chaos::testing::plan() };
+        let plan = chaos::testing::plan().with_checks(vec![Property::RECOVERY]);
         let function = |lab| measure(lab, plan, None, Signature::any(Property::RECOVERY));
         Experiment::new(&Arc::new(Context::new(WorldKind::Exact)), function)
     }
@@ -470,7 +470,7 @@ mod tests {
             mut execution: Recorded,
             _: Option<OpenedFiles>,
         ) -> Task<Examined> {
-            (execution.phases.end, execution.lag) = (plan.recovery, plan.recovery);
+            (execution.phases.end, execution.lag) = (plan.oracle.recovery, plan.oracle.recovery);
             let run = Case::check(plan, execution, &[].into(), &Budget::default());
             let context = Arc::new(Context::new(WorldKind::Processes));
             Task {
@@ -483,7 +483,7 @@ mod tests {
 
     #[test]
     fn stalled_runs_are_repeated_last_and_with_few_others() {
-        let plan = Plan { checks: vec![Property::RECOVERY], ..chaos::testing::plan() };
+        let plan = chaos::testing::plan().with_checks(vec![Property::RECOVERY]);
         let (world, targets) = (&Crowd::of(16), &crate::targets::builtin());
         let runs = Stalling(Mutex::new(vec![plan; 50]), None);
         let scheduler =
@@ -506,7 +506,7 @@ mod tests {
 
     #[test]
     fn a_stalled_run_stays_unknown_if_no_time_is_left() {
-        let plan = Plan { checks: vec![Property::RECOVERY], ..chaos::testing::plan() };
+        let plan = chaos::testing::plan().with_checks(vec![Property::RECOVERY]);
         let (world, targets) = (&Crowd::of(1), &crate::targets::builtin());
         let (runs, concluded) =
             (Stalling(Mutex::new(vec![plan]), Some(Instant::now())), Mutex::new(Vec::new()));

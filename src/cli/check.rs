@@ -419,7 +419,7 @@ fn selected(
 }
 
 fn is_modelled(event: &Event, plan: Option<&Plan>) -> bool {
-    plan.is_none_or(|plan| !plan.unmodelled.contains(&event.f))
+    plan.is_none_or(|plan| !plan.load.unmodelled.contains(&event.f))
 }
 
 /// The model that the command line names.
@@ -444,10 +444,10 @@ fn planned_model(path: &Path, plan: Option<&Plan>) -> Result<Option<Model>, Fail
     if let Some(subject) = Subject::planned(plan) {
         return Ok(Some(Model::Transactions(subject)));
     }
-    if plan.model == NO_MODEL {
+    if plan.oracle.model == NO_MODEL {
         return Err(anyhow!("{place}: its plan has no model: add --model")).usage();
     }
-    let kind = plan.model.parse().with_context(|| format!("{place}: plan.json")).usage()?;
+    let kind = plan.oracle.model.parse().with_context(|| format!("{place}: plan.json")).usage()?;
     Ok(Some(Model::Sequential(kind)))
 }
 

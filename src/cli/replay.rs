@@ -65,7 +65,7 @@ pub(super) fn plan(args: &ReplayArgs, targets: &Targets) -> Result<Plan, Failure
             .usage()?;
         let plan = with_present_target(plan, &args.what, targets)?;
         // The files of a fix may be newer than the saved date.
-        let machine = plan.machine.clone();
+        let machine = plan.exact.machine.clone();
         return Ok(if args.world.exact {
             args.world.machine.restore(plan, machine.as_deref())
         } else {

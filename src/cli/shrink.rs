@@ -73,7 +73,7 @@ pub(super) fn shrink(
         systems: vec![&plan.target],
         sizes: BTreeSet::from([plan.nodes]),
     };
-    let name = format!("shrunk-{}", plan.workload);
+    let name = format!("shrunk-{}", plan.id.workload);
     let (world, out) = needs.open(targets, || folders::create(&args.out, &name))?;
     let world = &*world;
     let (began, deadline) = (Instant::now(), deadline(args, world)?);
@@ -233,7 +233,7 @@ fn progress() -> impl FnMut(&Plan) {
     move |plan| {
         let seconds = began.elapsed().as_secs_f64();
         if plan.target.is_test() {
-            let now = plan.machine.as_deref().and_then(narrowed_dimensions);
+            let now = plan.exact.machine.as_deref().and_then(narrowed_dimensions);
             if let Some(text) = now.as_ref().filter(|_| now != needs) {
                 complain(&format!("{seconds:5.1} s: {text}"));
             }

@@ -24,7 +24,7 @@ pub struct AssertionResult {
 
 /// The worst result of each test, or of each command of a template. A command that was always killed counts as skipped.
 pub fn tests(plan: &Plan, execution: &Recorded) -> Vec<TestResult> {
-    if plan.target.server.is_none() && plan.template.is_none() {
+    if plan.target.server().is_none() && plan.load.template.is_none() {
         return Vec::new();
     }
     let mut worst: BTreeMap<String, TestResult> = BTreeMap::new();
@@ -66,7 +66,7 @@ pub fn also_failed(plan: &Plan, execution: &Recorded) -> BTreeMap<String, String
         }
         _ => None,
     };
-    let is_wanted = plan.target.is_test() && plan.focus.is_none();
+    let is_wanted = plan.target.is_test() && plan.load.focus.is_none();
     is_wanted.then(|| Note::all(execution).find_map(others)).flatten().unwrap_or_default()
 }
 

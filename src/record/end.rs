@@ -9,7 +9,7 @@ use chaos::check::{Property, Status, ViolationKind};
 use chaos::diagnostic::{Diagnostic, Severity};
 use chaos::experiment::verification::Verification;
 use chaos::facts::notes::ServiceKind;
-use chaos::plan::RULES;
+use chaos::plan::Rules;
 use chaos::text::listed;
 use chaos::world::WorldKind;
 use chaos_backend_coverage::Coverage;
@@ -342,14 +342,14 @@ impl CampaignEnd {
             _ if same_trace => {
                 "the run executed as before, so the check has changed since".to_owned()
             }
-            // The simulator follows all rules up to its own, so the rules cannot be the cause.
-            0..=RULES => format!(
+            rules if Rules(rules).are_known() => format!(
                 "the run diverged from the saved one, so `{target}` or chaos has changed since"
             ),
             rules => format!(
                 "its plan was made for the rules {rules} of the simulator, and this chaos follows the rules \
-                 {RULES}, so the run diverged. Search for the failure again with `chaos run … --sim \
-                 --until-fail`"
+                 {}, so the run diverged. Search for the failure again with `chaos run … --sim \
+                 --until-fail`",
+                Rules::CURRENT.0
             ),
         }
     }

@@ -5,7 +5,7 @@ use chaos::check::{Property, ViolationKind};
 use chaos::diagnostic::{Diagnostic, Severity};
 use chaos::experiment::{Rate, Witness};
 use chaos::finding::{Failure, Id, Signature};
-use chaos::plan::{Lineage, Machine, Plan};
+use chaos::plan::{Lineage, Machine, Plan, System};
 use chaos::world::WorldKind;
 use chaos_property::TraceHash;
 use serde::{Deserialize, Serialize};
@@ -280,17 +280,17 @@ pub struct StoredPlan(pub Box<Plan>);
 impl StoredPlan {
     fn new(mut plan: Plan, id: u64) -> StoredPlan {
         // Commands may have secrets, and the file is committed.
-        plan.invariants.clear();
+        plan.oracle.invariants.clear();
         let only_test = plan.only_test();
         if plan.target.has_test_command() {
-            plan.template.take_if(|_| only_test.is_none());
-            plan.template.iter_mut().for_each(|template| template.commands.clear());
+            plan.load.template.take_if(|_| only_test.is_none());
+            plan.load.template.iter_mut().for_each(|template| template.commands.clear());
         }
-        (plan.target.server, plan.target.program) = (None, None);
-        plan.template.iter_mut().for_each(|template| template.env.clear());
+        plan.target.system = System::Known;
+        plan.load.template.iter_mut().for_each(|template| template.env.clear());
         plan.select_test(only_test);
         let lineage = Some(Lineage { id, strategy: "regression".to_owned(), parent: None });
-        StoredPlan(Box::new(Plan { lineage, ..plan }))
+        StoredPlan(Box::new(plan.with_lineage(lineage)))
     }
 }
 
@@ -340,8 +340,9 @@ impl Regression {
     pub fn storing(mut self, plan: Plan) -> Regression {
         const FIRST: u64 = 1_000_000_000_000;
         self.plan = plan.fingerprint();
-        self.boot = plan.boot.as_ref().map(|boot| boot.seed);
+        self.boot = plan.exact.boot.as_ref().map(|boot| boot.seed);
         self.machine = plan
+            .exact
             .machine
             .as_deref()
             .map(|it| Box::new(Machine { loops: None, minimal: false, ..it.clone() }));

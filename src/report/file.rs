@@ -73,6 +73,12 @@ pub(super) fn refused(path: &Path) -> impl Fn(io::Error) -> FolderError {
     |reason| FolderError::Io { path: path.into(), reason }
 }
 
+/// The part of a stored file that every version of its format has.
+#[derive(serde::Deserialize)]
+pub(super) struct Versioned {
+    pub(super) version: u32,
+}
+
 pub(super) fn known_version(path: &Path, found: u32, known: u32) -> Result<(), FolderError> {
     match found == known {
         true => Ok(()),

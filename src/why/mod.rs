@@ -42,7 +42,7 @@ pub struct Why<'a> {
 impl Why<'_> {
     /// Without `keep` it chooses what futures keep. `progress` gets the finding after each round.
     pub fn find(&self, keep: Option<Keep>, progress: &mut dyn FnMut(&Finding)) -> Finding {
-        let has_script = !self.plan.script.is_empty() && !self.plan.is_derived_script();
+        let has_script = !self.plan.script().is_empty() && !self.plan.is_derived_script();
         let first = keep.unwrap_or(if has_script { Keep::All } else { Keep::Operations });
         let mut found = self.search(first, None, progress);
         if keep.is_none() && !has_script && found.is_complete && found.fails_from_the_start() {
@@ -100,7 +100,7 @@ impl Why<'_> {
             let number = curve.0.get(moment).map_or(0, |tally| tally.all()) as usize + before;
             (
                 *moment,
-                Rng::stream(self.plan.seed, &format!("future {} {number}", moment.0)).next_u64(),
+                Rng::stream(self.plan.id.seed, &format!("future {} {number}", moment.0)).next_u64(),
             )
         });
         let (futures, next) = (futures.collect(), AtomicUsize::new(0));
@@ -156,7 +156,7 @@ impl Batch for Round<'_> {
 
     fn ended(&self, index: usize, plan: Plan, execution: Recorded) {
         let expired = || self.is_cancelled(index);
-        let plan = Plan { checks: vec![self.why.violation.property], ..plan };
+        let plan = plan.with_checks(vec![self.why.violation.property]);
         let budget = Budget { expired: &expired, ..Budget::default() };
         let (future, signature) = (
             Case::check(plan, execution, &BTreeSet::new(), &budget),

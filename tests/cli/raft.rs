@@ -126,15 +126,18 @@ fn tiny_batches_get_the_time_to_catch_up() {
     let mut plan: chaos::plan::Plan = serde_json::from_slice(&saved.unwrap()).unwrap();
     let (targets, stated) = (chaos_cli::targets::builtin(), chaos_node::Nanos::from_secs(3));
     assert_eq!(plan.failover(), Some(stated / 3));
-    plan.network.delay = chaos_node::Nanos::from_millis(12);
-    plan.checks = vec![chaos::check::Property::RECOVERY];
+    plan.schedule.network.delay = chaos_node::Nanos::from_millis(12);
+    plan.oracle.checks = vec![chaos::check::Property::RECOVERY];
     let is_ever_late = |recovery| {
         (0..15).any(|seed| {
-            let plan = chaos::plan::Plan { seed: plan.seed + seed, recovery, ..plan.clone() };
+            let plan = plan
+                .clone()
+                .with_seed(plan.id.seed + seed)
+                .edited(|new| new.oracle.recovery = recovery);
             chaos::check::misses_time_limit(&plan, &chaos::world::sim::execute(&plan, &targets))
         })
     };
-    assert_eq!([stated, plan.recovery].map(is_ever_late), [true, false]);
+    assert_eq!([stated, plan.oracle.recovery].map(is_ever_late), [true, false]);
 }
 
 #[test]

@@ -68,8 +68,9 @@ fn the_sweep_resets_the_connections_of_a_dependency_unless_the_workload_excludes
         let workload = load("w", &text, &chaos_cli::targets::builtin()).unwrap();
         let mut search = Search::new(&workload, WorldKind::Processes, Scope::WHOLE);
         let plans = (0..60).filter_map(|seed| search.propose(Slot { index: seed, seed }));
-        let faults =
-            plans.flat_map(|plan| plan.faults).filter(|planned| planned.fault.kind() == "reset");
+        let faults = plans
+            .flat_map(|plan| plan.faults().to_vec())
+            .filter(|planned| planned.fault.kind() == "reset");
         faults.map(|planned| planned.lasts.as_millis() / 1000).collect::<BTreeSet<_>>()
     };
     assert_eq!(resets("", ""), [1, 12].into());

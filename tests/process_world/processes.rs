@@ -127,7 +127,11 @@ pub(crate) fn run_alone(
     let workload = load("w.yaml", workload, &builtin()).expect("a workload");
     let plan = draw::plan(&workload, 1);
     let faults = serde_json::from_value(faults).expect("planned faults");
-    let plan = Plan { duration, faults, clients: Vec::new(), final_reads: Vec::new(), ..plan };
+    let plan = plan
+        .with_duration(duration)
+        .with_faults(faults)
+        .with_clients(Vec::new())
+        .edited(|new| new.load.final_reads = Vec::new());
     let runtime = Builder::new_current_thread().enable_all().build().expect("a runtime");
     let host =
         Hosted { profile: KEY_VALUE, path, args: args.iter().map(|it| (*it).to_owned()).collect() };

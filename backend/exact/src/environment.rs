@@ -75,7 +75,7 @@ pub(super) fn variables(target: Option<&TargetPlan>) -> Vec<(String, String)> {
 }
 
 fn names(target: &TargetPlan) -> impl Iterator<Item = &str> {
-    target.server.iter().flat_map(ServerPlan::variables).filter(|name| *name != "PATH")
+    target.server().into_iter().flat_map(ServerPlan::variables).filter(|name| *name != "PATH")
 }
 
 fn cpu() -> Option<&'static String> {

@@ -51,7 +51,7 @@ fn carry_out(targets: &Targets) -> anyhow::Result<()> {
         Task::Boot(spec, pause) => {
             let arenas = enter(Isolation::Namespaces, None)?.with_user(order.user);
             allow_more_files().context("raise the limit on open files")?;
-            if spec.target.server.is_some() && !spec.target.is_test() {
+            if spec.target.server().is_some() && !spec.target.is_test() {
                 tune_memory(arenas.files()).context("configure the memory")?;
             }
             let runtime = Builder::new_current_thread().enable_all().build()?;
@@ -79,7 +79,7 @@ async fn run(
         let booted =
             Report::Booted(Booted { serves, at: guest.now(), work: work()?.saturating_sub(idle) });
         let Run { head, pause, date } = channel.exchange(&booted).context("read the plan")?;
-        let chance = Chance::of(head.seed);
+        let chance = Chance::of(head.id.seed);
         follow(chance)?;
         date.map_or(Ok(()), set_clock)?;
         let mut host = Checkpoints { channel, chance };

@@ -60,7 +60,7 @@ pub(super) fn settle(order: &Order) -> io::Result<Opened> {
     // The old root lies below the new one, until it is gone.
     pivot_root(".", ".")?;
     umount2(".", MntFlags::MNT_DETACH)?;
-    if order.task.target().is_some_and(|it| it.server.is_some() && !it.is_self_contained()) {
+    if order.task.target().is_some_and(|it| it.server().is_some() && !it.is_self_contained()) {
         fs::write(LIBRARY_PATH, LIBRARY)?;
     }
     chdir(&order.folder)?;

@@ -91,7 +91,7 @@ pub(super) struct Run {
 
 impl Run {
     pub(super) fn new(head: Plan, plan: &Plan, pause: Time) -> Run {
-        let machine = plan.machine.as_ref().filter(|_| plan.target.is_test());
+        let machine = plan.exact.machine.as_ref().filter(|_| plan.target.is_test());
         Run { head, pause, date: machine.map(|it| Time(it.start.since_1970())) }
     }
 }

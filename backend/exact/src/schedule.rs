@@ -129,7 +129,7 @@ struct Checkpoints {
 
 impl Checkpoints {
     fn new(plan: &Plan, parts: Parts, end: Option<Nanos>) -> Checkpoints {
-        let noise = plan.noise.iter().filter(|it| end.is_none_or(|end| it.at <= end));
+        let noise = plan.exact.noise.iter().filter(|it| end.is_none_or(|end| it.at <= end));
         let mut changes: VecDeque<_> = noise
             .map(|it| (it.at, Change::Branch { seed: it.seed, keep: it.keep.unwrap_or(Keep::All) }))
             .collect();
@@ -173,10 +173,13 @@ mod tests {
 
     #[test]
     fn other_noise_changes_only_digits_before_its_time() {
-        let plain = Plan { duration: Nanos::from_secs(1), ..plan() };
+        let plain = plan().with_duration(Nanos::from_secs(1));
         for at in [0, 300, 345].map(Nanos::from_millis) {
-            let noisy =
-                inputs(&Plan { noise: vec![Noise { at, seed: 7, keep: None }], ..plain.clone() });
+            let noisy = inputs(
+                &plain
+                    .clone()
+                    .edited(|new| new.exact.noise = vec![Noise { at, seed: 7, keep: None }]),
+            );
             let (plain, place) = (inputs(&plain), at.as_millis() as usize / 100);
             assert_eq!(noisy[..place], plain[..place]);
             assert_eq!(noisy[place].1.len(), plain[place].1.len());
@@ -189,7 +192,7 @@ mod tests {
     fn scripts_share_their_first_steps_unless_they_differ_at_a_time() {
         let prefixes = |waits: [u64; 4], end| {
             let wait = |time| ScriptStep::new(0, Act::Wait { time: Nanos::from_secs(time) });
-            let plan = Plan { script: waits.map(wait).into(), ..plan() };
+            let plan = plan().with_script(waits.map(wait).into());
             Schedule::of(&plan, end).1.prefixes(Prefix::default())
         };
         let shared = |end| {
@@ -201,6 +204,6 @@ mod tests {
 
     #[test]
     fn the_longest_run_has_few_checkpoints() {
-        assert!(inputs(&Plan { duration: Nanos::from_secs(24 * 3600), ..plan() }).len() < 700);
+        assert!(inputs(&plan().with_duration(Nanos::from_secs(24 * 3600))).len() < 700);
     }
 }

@@ -23,7 +23,7 @@ impl Settings {
     pub(super) fn of(plan: &Plan, loops: &[BusyLoop]) -> Settings {
         let machine = Machine::of(plan);
         let patience = match plan.target.is_test() {
-            true => plan.timeouts.operation.as_millis().div_ceil(1000).max(10),
+            true => plan.load.policy.timeouts.operation.as_millis().div_ceil(1000).max(10),
             false => SERVER_PATIENCE,
         };
         let detection = if machine.loops.is_some() { Detection::Late } else { Detection::Prompt };

@@ -114,14 +114,14 @@ impl Exact {
     /// # Errors
     /// If the cache lacks them, or cannot be written.
     pub fn with_images(mut self, targets: &[&TargetPlan]) -> io::Result<Exact> {
-        for pinned in targets.iter().filter_map(|it| it.server.as_ref()?.pinned.as_ref()) {
+        for pinned in targets.iter().filter_map(|it| it.server()?.pinned.as_ref()) {
             self.roots.insert(pinned.clone(), Root::new(&Store::open()?, pinned)?);
         }
         Ok(self)
     }
 
     fn root(&self, target: &TargetPlan) -> Option<&Root> {
-        self.roots.get(target.server.as_ref()?.pinned.as_ref()?)
+        self.roots.get(target.server()?.pinned.as_ref()?)
     }
 
     fn sizes(&self, target: &TargetPlan) -> Sizes {
@@ -276,7 +276,7 @@ impl World for Exact {
     }
 
     fn complete(&self, plan: Plan) -> Plan {
-        Plan { boot: Some(Boot::of(&plan)), ..plan }
+        plan.edited(|plan| plan.exact.boot = Some(Boot::of(plan)))
     }
 
     fn boot_work(&self, plan: &Plan, stop: &dyn Fn() -> bool) -> Option<u64> {

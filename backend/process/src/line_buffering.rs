@@ -20,7 +20,7 @@ const LIBRARY: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/lines.so"));
 
 /// Whether the workload has a pattern for the log of the user's server. A Maelstrom node logs only to standard error.
 fn is_evidence(spec: &ClusterSpec) -> bool {
-    let Some(server) = &spec.target.server else { return false };
+    let Some(server) = spec.target.server() else { return false };
     let of_roles = server.roles.iter().map(|role| &role.ready);
     let mut patterns =
         of_roles.chain([&server.ready, &server.leader, &server.follows, &server.steps_down]);
@@ -39,7 +39,7 @@ pub(crate) fn enable(
 ) -> io::Result<()> {
     if !is_evidence(spec)
         || !can_name(visible)
-        || spec.target.server.as_ref().is_some_and(|server| server.terminal == Some(true))
+        || spec.target.server().is_some_and(|server| server.terminal == Some(true))
     {
         return Ok(());
     }
@@ -55,7 +55,7 @@ pub(crate) fn enable(
 /// Whether the standard output of a node is a terminal: on request, or if nothing else can make it flush.
 pub(crate) fn needs_terminal(site: &Site, node: NodeId) -> bool {
     let spec = &site.spec;
-    let Some(server) = &spec.target.server else { return false };
+    let Some(server) = spec.target.server() else { return false };
     server.terminal.unwrap_or_else(|| {
         let run = server.role_of(node).map_or(server.run.as_deref(), |role| Some(&role.run));
         let mut paths =

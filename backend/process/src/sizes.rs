@@ -22,7 +22,7 @@ impl Sizes {
     pub const USUAL: Sizes = Sizes { memory: LEAST_MEMORY, disk: DISK };
 
     pub fn of(target: &TargetPlan, manifest: Option<&Manifest>) -> Sizes {
-        let Some(server) = &target.server else { return Sizes::USUAL };
+        let Some(server) = target.server() else { return Sizes::USUAL };
         let need = |(role, container): (&String, &crate::container::Container)| {
             let replicas = server.roles.iter().find(|it| it.name == *role).map_or(1, |it| it.nodes);
             container.lifecycle.limits.memory.unwrap_or(SHARE).saturating_mul(replicas.into())

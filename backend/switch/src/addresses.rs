@@ -41,7 +41,7 @@ pub type Fixed = Vec<(NodeId, Ipv4Addr)>;
 pub type LocalPorts = BTreeMap<u16, NodeId>;
 
 pub fn local_ports(spec: &ClusterSpec) -> LocalPorts {
-    spec.target.server.iter().flat_map(ServerPlan::local_ports).collect()
+    spec.target.server().into_iter().flat_map(ServerPlan::local_ports).collect()
 }
 
 /// The same ports, each with the address of its node.

@@ -20,6 +20,7 @@ pub mod quantities;
 mod sample;
 pub mod stack_trace;
 mod stage;
+pub mod stored;
 pub mod targets;
 pub mod testing;
 pub mod validation;

@@ -176,7 +176,7 @@ impl Targets {
     /// # Errors
     /// If there is none of that name, or the description of a server is wrong.
     pub fn of(&self, plan: &TargetPlan) -> Result<Subject, String> {
-        match &plan.server {
+        match plan.server() {
             None => self.find(&plan.name).ok_or_else(|| format!("unknown target `{}`", plan.name)),
             Some(described) => match self.server(described) {
                 Ok(server) => Ok(Subject::System(server)),

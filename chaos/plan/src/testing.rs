@@ -1,9 +1,11 @@
 //! Plans and executions for tests, beside those that [`chaos_property::testing`] builds.
 
-use crate::plan::{ClientPlan, PLAN_VERSION, Plan, TargetPlan, Timeouts};
+use crate::plan::{
+    ClientPlan, ClientPolicy, Load, Oracle, Plan, PlanId, ReadNodes, Rules, Schedule, System,
+    TargetPlan, Timeouts,
+};
 use crate::property::Property;
 use chaos_checker::Value;
-use chaos_network::LinkParams;
 use chaos_node::{Nanos, NodeId, Options};
 pub use chaos_property::testing::{Clients, Trace, digest, invalid, is_unknown, is_valid};
 use chaos_property::{Execution, FaultRecord};
@@ -46,55 +48,43 @@ pub const RAFT: [&str; 11] = [
 
 /// A plan for five nodes that asks for all of that.
 pub fn plan() -> Plan {
+    let timeouts = Timeouts { attempt: Nanos::from_millis(200), operation: Nanos::from_secs(1) };
     Plan {
-        version: PLAN_VERSION,
-        rules: 0,
-        workload: "raft-kv".to_owned(),
-        seed: 7,
+        id: PlanId {
+            workload: "raft-kv".to_owned(),
+            seed: 7,
+            lineage: None,
+            rules: Rules::default(),
+        },
         target: TargetPlan {
-            server: None,
             name: "raft".to_owned(),
-            program: None,
+            system: System::Known,
             mutant: None,
             options: Options::default(),
         },
         nodes: 5,
-        duration: Nanos::from_secs(3),
-        recovery: Nanos::from_secs(2),
-        settle: Nanos::ZERO,
-        failover: None,
-        lease: None,
-        allowed_loss: None,
-        leader_changes: None,
-        messages_per_operation: None,
-        read: "get".to_owned(),
-        write: None,
-        read_each_node: false,
-        unmodelled: Vec::new(),
-        timeouts: Timeouts { attempt: Nanos::from_millis(200), operation: Nanos::from_secs(1) },
-        clients: vec![ClientPlan { operations: Vec::new() }; 5],
-        network: LinkParams::default(),
-        faults: Vec::new(),
-        script: Vec::new(),
-        drill: Vec::new(),
-        tour: Vec::new(),
-        final_reads: vec!["x".into(), "y".into()],
-        model: "kv".to_owned(),
-        boot: None,
-        baseline: crate::plan::Baseline::default(),
-        noise: Vec::new(),
-        machine: None,
-        preemption: false,
-        focus: None,
-        lineage: None,
-        max_value_size: 0,
-        logged_crashes: Default::default(),
-        refusals: crate::plan::Refusals::default(),
-        invariants: Vec::new(),
-        retries: 0,
-        sticky: false,
-        template: None,
-        checks: RAFT.iter().filter_map(|name| Property::named(name)).collect(),
+        load: Load {
+            clients: vec![ClientPlan { operations: Vec::new() }; 5],
+            policy: ClientPolicy { timeouts, retries: 0, sticky: false },
+            max_value_size: 0,
+            template: None,
+            focus: None,
+            final_reads: vec!["x".into(), "y".into()],
+            timed_keys: None,
+            read_nodes: ReadNodes::Any,
+            read: "get".to_owned(),
+            write: None,
+            unmodelled: Vec::new(),
+        },
+        schedule: Schedule { duration: Nanos::from_secs(3), ..Schedule::default() },
+        oracle: Oracle {
+            checks: RAFT.iter().filter_map(|name| Property::named(name)).collect(),
+            model: "kv".to_owned(),
+            recovery: Nanos::from_secs(2),
+            ..Oracle::default()
+        },
+        baseline: Default::default(),
+        exact: Default::default(),
     }
 }
 
@@ -114,7 +104,10 @@ pub fn history(model: &str, operations: &str) -> (Plan, Execution) {
     });
     execution.phases.healed = Some(Nanos::from_secs(operations.split(' ').count() as u64));
     (
-        Plan { model: model.to_owned(), nodes: 1, checks: vec![Property::LINEARIZABLE], ..plan() },
+        plan().with_checks(vec![Property::LINEARIZABLE]).edited(|new| {
+            new.oracle.model = model.to_owned();
+            new.nodes = 1;
+        }),
         execution,
     )
 }

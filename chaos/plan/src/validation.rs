@@ -54,25 +54,31 @@ impl Plan {
         let target = targets.of(&self.target)?;
         check_size(&target, self.nodes)?;
         target.check(&self.target, self.nodes).map_err(|error| error.to_string())?;
-        known_model(&self.model)?;
-        check_value_size(self.max_value_size)
+        known_model(&self.oracle.model)?;
+        check_value_size(self.load.max_value_size)
             .map_err(|error| format!("max_value_size: {error}"))?;
-        self.machine.iter().try_for_each(|machine| machine.check())?;
-        self.logged_crashes.allowed().map_err(|error| format!("logged_crashes: {error}"))?;
-        self.refusals.patterns(&self.model).map_err(|error| format!("refusals: {error}"))?;
+        self.exact.machine.iter().try_for_each(|machine| machine.check())?;
+        self.oracle.logged_crashes.allowed().map_err(|error| format!("logged_crashes: {error}"))?;
+        self.oracle
+            .refusals
+            .patterns(&self.oracle.model)
+            .map_err(|error| format!("refusals: {error}"))?;
         let times = [
-            ("duration", self.duration),
-            ("recovery", self.recovery),
-            ("settle", self.settle),
-            ("baseline.startup", self.baseline.startup),
-            ("baseline.observe", self.baseline.observe),
-            ("baseline.overtime.limit", self.baseline.overtime.map_or(Nanos::ZERO, |it| it.limit)),
+            ("duration", self.schedule.duration),
+            ("recovery", self.oracle.recovery),
+            ("settle", self.oracle.settle),
+            ("baseline.startup", self.schedule.wait.startup),
+            ("baseline.observe", self.schedule.start.observe),
+            (
+                "baseline.overtime.limit",
+                self.schedule.wait.overtime.map_or(Nanos::ZERO, |it| it.limit),
+            ),
         ];
         if let Some((name, time)) = times.into_iter().find(|(_, time)| *time > MAX_DURATION) {
             return Err(format!("{name}: expected at most {MAX_DURATION}, found {time}"));
         }
-        for (index, invariant) in self.invariants.iter().enumerate() {
-            let valid = invariant.validate(self.invariants[..index].iter());
+        for (index, invariant) in self.oracle.invariants.iter().enumerate() {
+            let valid = invariant.validate(self.oracle.invariants[..index].iter());
             valid.map_err(|error| format!("invariants[{index}]: {error}"))?;
         }
         self.check_template()?;
@@ -84,7 +90,7 @@ impl Plan {
     }
 
     fn check_template(&self) -> Result<(), String> {
-        let Some(template) = &self.template else { return Ok(()) };
+        let Some(template) = &self.load.template else { return Ok(()) };
         for command in &template.commands {
             let name = &command.name;
             let exists = command.node.map_or(Ok(()), |node| NodeSpec::Node(node).check(self.nodes));
@@ -93,7 +99,7 @@ impl Plan {
                 return Err(format!("template: the `argv` of `{name}` is empty"));
             }
         }
-        let mut operations = self.clients.iter().flat_map(|client| &client.operations);
+        let mut operations = self.load.clients.iter().flat_map(|client| &client.operations);
         match operations.find(|planned| template.named(&planned.op.f).is_none()) {
             Some(planned) => {
                 Err(format!("clients: the template has no command `{}`", planned.op.f))
@@ -103,13 +109,13 @@ impl Plan {
     }
 
     fn check_noise(&self) -> Result<(), String> {
-        if let Some(index) = self.noise.iter().position(|noise| noise.at > MAX_DURATION) {
-            let at = self.noise[index].at;
+        if let Some(index) = self.exact.noise.iter().position(|noise| noise.at > MAX_DURATION) {
+            let at = self.exact.noise[index].at;
             return Err(format!(
                 "noise[{index}]: expected a time of at most {MAX_DURATION}, found {at}"
             ));
         }
-        match self.noise.windows(2).position(|pair| pair[0].at > pair[1].at) {
+        match self.exact.noise.windows(2).position(|pair| pair[0].at > pair[1].at) {
             Some(index) => Err(format!(
                 "noise[{}]: is earlier than the entry before it: sort them by `at`",
                 index + 1
@@ -119,14 +125,14 @@ impl Plan {
     }
 
     fn check_clients(&self) -> Result<(), String> {
-        let Timeouts { attempt, operation } = self.timeouts;
+        let Timeouts { attempt, operation } = self.load.policy.timeouts;
         if attempt == Nanos::ZERO || attempt > operation {
             return Err(format!(
                 "timeouts: expected `attempt` ({attempt}) to be above 0s and at most `operation` \
                  ({operation})"
             ));
         }
-        for (index, client) in self.clients.iter().enumerate() {
+        for (index, client) in self.load.clients.iter().enumerate() {
             let mut firsts = client.operations.iter().filter_map(|operation| operation.first);
             let checked = firsts.try_for_each(|node| NodeSpec::Node(node).check(self.nodes));
             checked.map_err(|mistake| format!("clients[{index}]: {mistake}"))?;
@@ -135,8 +141,10 @@ impl Plan {
     }
 
     fn check_faults(&self) -> Result<(), String> {
-        for (index, planned) in self.faults.iter().enumerate() {
-            if planned.at + planned.lasts > self.duration && planned.when != Moment::Startup {
+        for (index, planned) in self.faults().iter().enumerate() {
+            if planned.at + planned.lasts > self.schedule.duration
+                && planned.when != Moment::Startup
+            {
                 return Err(format!("faults[{index}]: lasts longer than the plan's duration"));
             }
             if !planned.fault.is_possible(self.nodes) {
@@ -151,16 +159,16 @@ impl Plan {
     }
 
     fn check_drill(&self) -> Result<(), String> {
-        let checked = self.drill.iter().try_for_each(|victim| victim.check(self.nodes));
+        let checked = self.drill().iter().try_for_each(|victim| victim.check(self.nodes));
         checked.map_err(|mistake| format!("drill: {mistake}"))?;
         let is_majority = |nodes: &Vec<NodeId>| {
             let known = (1..=self.serving()).filter(|node| nodes.contains(&NodeId(*node)));
             2 * known.count() > usize::from(self.serving())
         };
-        if !self.tour.iter().all(is_majority) || !(self.tour.is_empty() || self.drill.is_empty()) {
+        if !self.tour().iter().all(is_majority) {
             return Err("tour: expected majorities of the nodes, and no `drill`".to_owned());
         }
-        match self.drill.len() {
+        match self.drill().len() {
             deaths if deaths < usize::from(self.nodes) => Ok(()),
             deaths => Err(format!("drill: {deaths} deaths leave none of {} nodes", self.nodes)),
         }
@@ -172,10 +180,12 @@ impl Plan {
                 Err(format!("this `{}` is impossible with {} nodes", fault.kind(), self.nodes))
             }
             Act::Drill { victims } => victims.iter().try_for_each(|it| it.check(self.nodes)),
-            Act::Send { .. } if self.clients.iter().all(|client| !client.operations.is_empty()) => {
+            Act::Send { .. }
+                if self.load.clients.iter().all(|client| !client.operations.is_empty()) =>
+            {
                 Err("`send` needs a client without operations".to_owned())
             }
-            Act::Load { .. } if self.clients.is_empty() || !self.has_generated_steps() => {
+            Act::Load { .. } if self.load.clients.is_empty() || !self.has_generated_steps() => {
                 Err("`load` needs clients, and a script that begins with a pattern".to_owned())
             }
             _ => Ok(()),
@@ -183,15 +193,12 @@ impl Plan {
     }
 
     fn check_script(&self) -> Result<(), String> {
-        if self.script.len() > MOST_STEPS || self.submitted() > MOST_SUBMITTED {
+        if self.script().len() > MOST_STEPS || self.submitted() > MOST_SUBMITTED {
             return Err(format!(
                 "script: expected at most {MOST_STEPS} steps and {MOST_SUBMITTED} operations"
             ));
         }
-        if !self.script.is_empty() && !self.faults.is_empty() {
-            return Err("`script` and `faults` exclude each other: remove one of them".to_owned());
-        }
-        for (index, step) in self.script.iter().enumerate() {
+        for (index, step) in self.script().iter().enumerate() {
             let check = |node: &NodeRef| match node {
                 NodeRef::Spec(spec @ NodeSpec::Node(_)) => spec.check(self.nodes),
                 _ => Ok(()),

@@ -12,7 +12,7 @@ use crate::plan::server::ClientRules;
 
 /// Whether the user has described the client, and a wrong description could cause this violation.
 pub fn may_be_misdescribed(plan: &Plan, violation: &Violation) -> bool {
-    let client = plan.target.server.as_ref().map(|server| &server.client);
+    let client = plan.target.server().map(|server| &server.client);
     matches!(client, Some(ClientRules::Http(_) | ClientRules::Program(_)))
         && (!violation.events.is_empty() || violation.property == Property::RECOVERY)
 }

@@ -19,7 +19,7 @@ use crate::finding::Case;
 use crate::plan::script::{
     Act, Condition, ELECTION_LIMIT, NodeRef, ScriptStep, Selection, except, measured_failover,
 };
-use crate::plan::{Baseline, Plan, Silence};
+use crate::plan::{Baseline, Plan, ReadNodes, Schedule, Silence, Wait};
 use crate::properties::availability;
 use chaos_node::{Nanos, NodeId};
 use chaos_property::{Execution, FaultRecord, ScriptEnd, Timeline, Verdict};
@@ -47,29 +47,29 @@ pub(super) async fn probe(lab: &Lab, run: &Case) -> Option<String> {
     let is_minority = drill.victims.len() <= NodeSpec::Minority.count(drill.replicas).into();
     let repetition = if is_minority { ending_with(run, &drill) } else { None };
     let probe = Probe::Drill {
-        victims: drill.plan.drill.clone(),
-        silence: drill.plan.baseline.silence,
-        repetition: repetition.as_ref().map(|plan| plan.drill.clone()),
+        victims: drill.plan.drill().to_vec(),
+        silence: drill.plan.schedule.silence,
+        repetition: repetition.as_ref().map(|plan| plan.drill().to_vec()),
     };
     let (began, mut is_repeated) = (lab.begin_probe(&probe)?, false);
     let is_promised = is_minority
         && drill.victims[0].0 <= run.plan.serving()
-        && run.plan.checks.contains(&Property::AVAILABILITY);
-    let has_control = !is_promised && drill.plan.baseline.silence.is_some();
+        && run.plan.oracle.checks.contains(&Property::AVAILABILITY);
+    let has_control = !is_promised && drill.plan.schedule.silence.is_some();
     let trials = async {
         if run.plan.target.is_election() {
             return replace_leader(lab, drill, is_minority).await;
         } else if is_promised {
             silence(lab, drill.plan.clone()).await?;
         } else if has_control {
-            control(lab, &drill, &drill.plan.drill).await?;
+            control(lab, &drill, drill.plan.drill()).await?;
             let mut plan = drill.plan.clone();
             plan.baseline.survives_death = true;
             silence(lab, plan).await?;
         }
         if let Some(repetition) = repetition {
-            if !has_control || repetition.drill != drill.plan.drill {
-                control(lab, &drill, &repetition.drill).await?;
+            if !has_control || repetition.drill() != drill.plan.drill() {
+                control(lab, &drill, repetition.drill()).await?;
             }
             is_repeated = true;
             execute(lab, repetition).await?;
@@ -90,15 +90,13 @@ type Next = ControlFlow<Option<String>>;
 impl Drill {
     /// Its plan without checks, and without most of what differs between the runs of one boot.
     fn control(&self) -> Plan {
-        let mut plan = Plan {
-            recovery: Nanos::from_secs(self.waited.as_millis().div_ceil(1000)),
-            checks: Vec::new(),
-            max_value_size: 0,
-            noise: Vec::new(),
-            ..self.plan.clone()
-        };
-        plan.seed = plan.boot.as_ref().map_or(0, |boot| boot.seed);
-        (plan.baseline.silence, plan.baseline.overtime, plan.baseline.values_above) =
+        let mut plan = self.plan.clone().with_checks(Vec::new()).edited(|new| {
+            new.oracle.recovery = Nanos::from_secs(self.waited.as_millis().div_ceil(1000));
+            new.load.max_value_size = 0;
+            new.exact.noise = Vec::new();
+        });
+        plan.id.seed = plan.exact.boot.as_ref().map_or(0, |boot| boot.seed);
+        (plan.schedule.silence, plan.schedule.wait.overtime, plan.baseline.values_above) =
             (None, None, 0);
         plan
     }
@@ -109,7 +107,7 @@ async fn control(lab: &Lab, drill: &Drill, victims: &[NodeSpec]) -> Next {
     let names_nodes = victims.iter().any(|victim| matches!(victim, NodeSpec::Node(_)));
     let is_random = names_nodes && !lab.context.world.is_deterministic();
     let count = if is_random { CONTROLS_PER_NODE * usize::from(drill.replicas) } else { 1 };
-    let plan = Plan { drill: victims.to_vec(), ..drill.control() };
+    let plan = drill.control().with_drill(victims.to_vec());
     require(lab, plan, count, |control| control.execution.phases.drilled.is_some()).await
 }
 
@@ -131,7 +129,7 @@ async fn replace_leader(lab: &Lab, drill: Drill, is_minority: bool) -> Next {
             lasts: None,
             name: Some(name.to_owned()),
         };
-        let mut plan = Plan { drill: Vec::new(), ..drill.control() };
+        let mut plan = drill.control().with_drill(Vec::new());
         let others = (plan.serving() + 1..=plan.nodes)
             .map(|node| NodeRef::Spec(NodeSpec::Node(NodeId(node))));
         let mut survivors = except(&["old"]);
@@ -139,17 +137,17 @@ async fn replace_leader(lab: &Lab, drill: Drill, is_minority: bool) -> Next {
         let acts = [
             kill(NodeSpec::Leader, Selection::default(), "old"),
             kill(NodeSpec::All, survivors.clone(), "rest"),
-            Act::Wait { time: plan.duration },
+            Act::Wait { time: plan.schedule.duration },
             Act::End { name: "rest".to_owned() },
             Act::Await {
                 condition: Condition::Leader,
                 of: survivors,
-                within: plan.recovery,
+                within: plan.oracle.recovery,
                 optional: false,
             },
         ];
-        (plan.script, plan.duration) =
-            (acts.map(|act| ScriptStep::new(0, act)).into(), plan.recovery * 2);
+        plan.set_script(acts.map(|act| ScriptStep::new(0, act)).into());
+        plan.schedule.duration = plan.oracle.recovery * 2;
         require(lab, plan, 1, |control| {
             control
                 .execution
@@ -159,23 +157,22 @@ async fn replace_leader(lab: &Lab, drill: Drill, is_minority: bool) -> Next {
         })
         .await?;
     }
-    let mut plan = Plan {
-        drill: vec![NodeSpec::Leader],
-        checks: vec![Property::TERMINATION],
-        settle: Nanos::ZERO,
-        ..drill.plan
-    };
-    plan.baseline.silence.take_if(|silence| *silence != Silence::Vanish);
+    let mut plan = drill
+        .plan
+        .with_drill(vec![NodeSpec::Leader])
+        .with_checks(vec![Property::TERMINATION])
+        .edited(|new| new.oracle.settle = Nanos::ZERO);
+    plan.schedule.silence.take_if(|silence| *silence != Silence::Vanish);
     execute(lab, plan).await
 }
 
 async fn silence(lab: &Lab, mut plan: Plan) -> Next {
     execute(lab, plan.clone()).await?;
     // The kernel gives up on an isolated peer in the end, but never on a paused one.
-    let spares = |victim: &NodeSpec| matches!((victim, &plan.target.server), (NodeSpec::Node(node), Some(server)) if !server.exposes(*node, pause::KIND.name));
+    let spares = |victim: &NodeSpec| matches!((victim, plan.target.server()), (NodeSpec::Node(node), Some(server)) if !server.exposes(*node, pause::KIND.name));
     if lab.context.may_pause
-        && !plan.drill.iter().any(spares)
-        && plan.baseline.silence.replace(Silence::Pause) == Some(Silence::Partition)
+        && !plan.drill().iter().any(spares)
+        && plan.schedule.silence.replace(Silence::Pause) == Some(Silence::Partition)
     {
         execute(lab, plan).await?;
     }
@@ -197,14 +194,23 @@ async fn execute(lab: &Lab, drill: Plan) -> Next {
 fn ending_with(Case { plan, execution, .. }: &Case, drill: &Drill) -> Option<Plan> {
     let has_waited =
         plan.has_generated_steps() && matches!(execution.script, Some(ScriptEnd::Failed(_)));
-    if plan.target.has_roles() || !has_waited || !plan.tour.is_empty() {
+    if plan.target.has_roles() || !has_waited || !plan.tour().is_empty() {
         return None;
     }
-    let Plan { checks, write, final_reads, read_each_node, baseline, .. } = drill.plan.clone();
-    let drill = drill.victims.iter().copied().map(NodeSpec::Node).collect();
-    let mut repetition = Plan { drill, checks, write, final_reads, read_each_node, ..plan.clone() };
-    repetition.script.retain(|step| !matches!(step.act, Act::Drill { .. }));
-    (repetition.baseline.silence, repetition.baseline.overtime) = (None, baseline.overtime);
+    let victims = drill.victims.iter().copied().map(NodeSpec::Node).collect();
+    let steps = plan.script().iter().filter(|step| !matches!(step.act, Act::Drill { .. }));
+    let Plan { load, schedule, oracle, .. } = drill.plan.clone();
+    let mut repetition = plan
+        .clone()
+        .with_script(steps.cloned().collect())
+        .with_drill(victims)
+        .with_checks(oracle.checks);
+    (repetition.load.write, repetition.load.final_reads) = (load.write, load.final_reads);
+    if repetition.reads_each_node() {
+        repetition.load.read_nodes = ReadNodes::Any;
+    }
+    (repetition.schedule.silence, repetition.schedule.wait.overtime) =
+        (None, schedule.wait.overtime);
     Some(on_behalf_of(plan, "drill", repetition))
 }
 
@@ -215,21 +221,21 @@ fn outage(Case { plan, execution, .. }: &Case) -> Option<(Nanos, Nanos)> {
     {
         return Some((step.time, step.time - step.entered));
     }
-    if plan.checks.contains(&Property::AVAILABILITY)
+    if plan.oracle.checks.contains(&Property::AVAILABILITY)
         && let Verdict::Invalid(late) =
             with_run(plan, execution, |run| availability::with_writes(plan, run))
     {
-        return Some((late.time?, plan.recovery));
+        return Some((late.time?, plan.oracle.recovery));
     }
     let span = unserved(plan, execution)?;
-    Some((span.end, plan.recovery.max(span.end - span.start)))
+    Some((span.end, plan.oracle.recovery.max(span.end - span.start)))
 }
 
 /// Most faults do not wait for a cluster that has stopped serving. This is the time of the longest one in which no operation
 /// succeeded although a majority was left. In churn it must have outlasted the wait for an election. For replicas behind
 /// another role, which get no churn, it must have outlasted a request.
 fn unserved(plan: &Plan, execution: &Execution) -> Option<Range<Nanos>> {
-    let is_churn = plan.script.iter().any(|step| step.scaled);
+    let is_churn = plan.script().iter().any(|step| step.scaled);
     if plan.target.is_clientless()
         || !(is_churn || (plan.serving() < plan.nodes && !plan.has_written_steps()))
     {
@@ -239,7 +245,7 @@ fn unserved(plan: &Plan, execution: &Execution) -> Option<Range<Nanos>> {
     let limit = if is_churn {
         measured_failover(faults.first()?)? * ELECTION_LIMIT
     } else {
-        plan.timeouts.operation
+        plan.load.policy.timeouts.operation
     };
     let has_served = |span: &Range<Nanos>| {
         let mut begun =
@@ -267,7 +273,7 @@ fn unserved(plan: &Plan, execution: &Execution) -> Option<Range<Nanos>> {
 /// The number of nodes that do the job of these victims. None unless all have the same job, and one is left for it.
 fn replicas(plan: &Plan, victims: &[NodeId]) -> Option<u16> {
     let job = |node: NodeId| {
-        if node.0 <= plan.serving() { None } else { plan.target.server.as_ref()?.role_of(node) }
+        if node.0 <= plan.serving() { None } else { plan.target.server()?.role_of(node) }
     };
     let first = job(*victims.first()?);
     let count = (1..=plan.nodes).filter(|node| job(NodeId(*node)) == first).count();
@@ -286,44 +292,50 @@ fn drill(lab: &Lab, run: &Case) -> Option<Drill> {
     } else {
         &[Property::RECOVERY, Property::AVAILABILITY]
     };
-    let must_serve = demands.iter().any(|check| plan.checks.contains(check));
+    let must_serve = demands.iter().any(|check| plan.oracle.checks.contains(check));
     if !lab.context.may_drill || !must_serve || run.status() != Status::Valid {
         return None;
     }
-    let (mut overtime, (time, waited)) = (plan.baseline.whole_overtime()?, outage(run)?);
+    let (mut overtime, (time, waited)) = (plan.schedule.wait.whole_overtime()?, outage(run)?);
     // A deadline for the recovery says nothing about the time of a failover.
     overtime.has_deadline = false;
-    let mut drill = Plan {
-        clients: Vec::new(),
-        read_each_node: false,
-        duration: Nanos::from_millis(100),
-        checks: vec![Property::RECOVERY],
-        write: plan.write.clone().filter(|f| plan.operations().any(|planned| planned.op.f == *f)),
-        ..without_faults(plan)
-    };
-    drill.final_reads.truncate(1);
+    let mut drill = without_faults(plan)
+        .with_clients(Vec::new())
+        .with_checks(vec![Property::RECOVERY])
+        .edited(|new| {
+            new.load.write = plan
+                .load
+                .write
+                .clone()
+                .filter(|f| plan.operations().any(|planned| planned.op.f == *f))
+        });
+    drill.load.final_reads.truncate(1);
+    (drill.load.read_nodes, drill.load.timed_keys) = (ReadNodes::Any, None);
+    let wait =
+        Wait { startup: plan.schedule.wait.startup, overtime: Some(overtime), ..Wait::default() };
+    drill.schedule = Schedule { duration: Nanos::from_millis(100), wait, ..Schedule::default() };
     drill.baseline = Baseline {
         keys: plan.baseline.keys.iter().take(1).cloned().collect(),
         // The nodes must have connections to each other, and a write must have worked before.
-        operations: drill.write.iter().chain([&plan.read]).cloned().collect(),
+        operations: drill.load.write.iter().chain([&plan.load.read]).cloned().collect(),
         values_above: plan.baseline.values_above,
-        startup: plan.baseline.startup,
-        overtime: Some(overtime),
         ..Baseline::default()
     };
     let (timeline, mut victims) = (Timeline::of(execution), Vec::<NodeId>::new());
+    let mut deaths = Vec::new();
     for fault in open_at(&execution.faults, time) {
         for node in absent(fault, plan.nodes) {
             let has_led = node.0 <= plan.serving()
                 && timeline.leaders_before(fault.attempted).any(|leader| leader == node);
             if !victims.contains(&node) {
                 victims.push(node);
-                drill.drill.push(if has_led { NodeSpec::Leader } else { NodeSpec::Node(node) });
-                drill.baseline.silence = drill.baseline.silence.or(Silence::of(&fault.kind));
+                deaths.push(if has_led { NodeSpec::Leader } else { NodeSpec::Node(node) });
+                drill.schedule.silence = drill.schedule.silence.or(Silence::of(&fault.kind));
             }
         }
     }
     let replicas = replicas(plan, &victims)?;
-    let suits = !plan.target.is_election() || drill.drill == [NodeSpec::Leader];
+    let suits = !plan.target.is_election() || deaths == [NodeSpec::Leader];
+    drill.set_drill(deaths);
     suits.then(|| Drill { plan: on_behalf_of(plan, "drill", drill), victims, replicas, waited })
 }

@@ -66,7 +66,7 @@ pub(super) async fn settle(lab: &Lab, case: Case) -> (Case, Vec<Diagnostic>) {
     for excuse in &EXCUSES {
         case = apply(lab, excuse, case, &mut diagnostics).await;
     }
-    if case.plan.baseline.starts_empty && !case.execution.faults.is_empty() {
+    if case.plan.schedule.start.is_empty && !case.execution.faults.is_empty() {
         for outcome in &mut case.outcomes {
             if let Verdict::Unknown(reason) = &mut outcome.verdict {
                 reason
@@ -118,7 +118,7 @@ fn inconclusive(control: Option<&Case>, suspects: &[Property]) -> Option<Explana
         Some(Case { plan, execution, .. })
             if execution.trouble.is_none()
                 && execution.phases.recovered.is_none()
-                && !plan.checks.contains(&Property::RECOVERY) =>
+                && !plan.oracle.checks.contains(&Property::RECOVERY) =>
         {
             "the cluster did not serve at its end"
         }
@@ -144,7 +144,7 @@ pub(super) fn awaited(case: &Case) -> Vec<Property> {
 /// The operations of a run without its faults. It has no overtime, so it checks only what has no time limit.
 pub(super) fn without_faults(run: &Case) -> Plan {
     let mut calm = control::without_faults(&load_of(run));
-    calm.checks.retain(|property| !property.is_timed());
+    calm.oracle.checks.retain(|property| !property.is_timed());
     on_behalf_of(&run.plan, "control", calm)
 }
 
@@ -152,7 +152,7 @@ pub(super) fn without_faults(run: &Case) -> Plan {
 pub(super) fn load_of(Case { plan, execution, .. }: &Case) -> Plan {
     let Phases { ready, healed, end, .. } = execution.phases;
     let duration = healed.unwrap_or(end).saturating_sub(ready.unwrap_or_default());
-    Plan { duration: plan.duration.min(duration), ..plan.as_executed(execution) }
+    plan.as_executed(execution).with_duration(plan.schedule.duration.min(duration))
 }
 
 /// The search and the wait for a recovery make runs last for minutes, in which a correct store may let its data expire.
@@ -164,7 +164,7 @@ const EXPIRY: Excuse = Excuse {
         // The workload asks for its data to outlive these faults, and the time that it states.
         let tests_expiry =
             plan.all_faults().any(|fault| matches!(fault, Fault::Idle(_) | Fault::DateJump(_)));
-        let is_stated = plan.lineage.is_none() || plan.has_written_steps();
+        let is_stated = plan.id.lineage.is_none() || plan.has_written_steps();
         let is_late = |healed| end_of_wait(run) >= Some(healed + MIN_AGE);
         if run.status() != Status::Invalid
             || tests_expiry
@@ -176,13 +176,13 @@ const EXPIRY: Excuse = Excuse {
     },
     control: Some(|run, _| {
         let mut plan = without_faults(run);
-        plan.duration = old_data(run).map(|(_, age)| age).min()? + Nanos::from_secs(1);
-        plan.checks = old_data(run).map(|(property, _)| property).collect();
+        plan.schedule.duration = old_data(run).map(|(_, age)| age).min()? + Nanos::from_secs(1);
+        plan.oracle.checks = old_data(run).map(|(property, _)| property).collect();
         let first = plan
             .operations()
             .take(16)
             .map(|planned| PlannedOperation { at: Nanos::ZERO, ..planned.clone() });
-        plan.clients = vec![ClientPlan { operations: first.collect() }];
+        plan.load.clients = vec![ClientPlan { operations: first.collect() }];
         Some(plan)
     }),
     explains: |_, control| {
@@ -233,7 +233,7 @@ fn old_data(case: &Case) -> impl Iterator<Item = (Property, Nanos)> {
 /// expires, or a cart that fills up.
 const REFUSAL: Excuse = Excuse {
     purpose: Purpose::Control,
-    suspects: |run| if run.plan.target.server.is_some() { awaited(run) } else { Vec::new() },
+    suspects: |run| if run.plan.target.server().is_some() { awaited(run) } else { Vec::new() },
     control: Some(|run, context| {
         let Case { plan, execution, .. } = run;
         let Refusal { since, operation, .. } = control::refusal(execution)?;
@@ -244,17 +244,19 @@ const REFUSAL: Excuse = Excuse {
             _ => None,
         });
         let elapsed = since.saturating_sub(execution.phases.ready? + idle.sum());
-        calm.duration = elapsed.max(calm.duration * 3 / 2);
-        calm.checks
+        calm.schedule.duration = elapsed.max(calm.schedule.duration * 3 / 2);
+        calm.oracle
+            .checks
             .extend(BTreeSet::from_iter(awaited(run).into_iter().chain([Property::RECOVERY])));
         // Only a drill may have demanded that operation.
-        if !calm.baseline.operations.contains(&operation) && calm.write.as_ref() == Some(&operation)
+        if !calm.baseline.operations.contains(&operation)
+            && calm.load.write.as_ref() == Some(&operation)
         {
             calm.baseline.operations.push(operation);
         }
         // A limit that lifts in time does not explain a refusal that stays.
         if context.world.is_deterministic() {
-            calm.baseline.overtime = plan.baseline.overtime;
+            calm.schedule.wait.overtime = plan.schedule.wait.overtime;
         }
         Some(calm)
     }),
@@ -263,7 +265,7 @@ const REFUSAL: Excuse = Excuse {
         // A control whose final reads are refused never gets as far as the other operations. Under a rate limit its last
         // response may even be a success.
         let is_alike = control::refusal(&calm.execution).is_none_or(|other| {
-            other.status == status || [&operation, &calm.plan.read].contains(&&other.operation)
+            other.status == status || [&operation, &calm.plan.load.read].contains(&&other.operation)
         });
         // A ban in the control may have kept its load from reaching a quota.
         let count = |case: &Case, kind| {
@@ -303,21 +305,23 @@ const BAN: Excuse = Excuse {
 /// against a quota.
 fn with_writes(mut calm: Plan, Case { execution, .. }: &Case, f: &str) -> Plan {
     const PAUSE: Nanos = Nanos::from_millis(10);
-    let server = calm.target.server.as_ref();
+    let server = calm.target.server();
     let api = APIS.iter().find(|api| server.is_some_and(|server| server.api == api.name));
     let write = api.and_then(|api| api.operation(f)).filter(|known| !known.reads);
-    let (Some(write), Some(key)) = (write, calm.final_reads.first().cloned()) else { return calm };
+    let (Some(write), Some(key)) = (write, calm.load.final_reads.first().cloned()) else {
+        return calm;
+    };
     let mut values = Values::new(calm.nodes, 1).above(calm.baseline.values_above * 2);
-    let (mut rng, mut operations) = (Rng::stream(calm.seed, "writes"), Vec::new());
+    let (mut rng, mut operations) = (Rng::stream(calm.id.seed, "writes"), Vec::new());
     let calls = execution.history.iter().filter(|it| it.kind == EventType::Invoke && it.f == f);
     let probes = Samples::of(execution, Stage::Operations).map_or(0, |(_, it)| it.writes as usize);
     for _ in 0..calls.count() + probes {
         let value = (write.argument)(&mut values, &mut rng);
         let op = Op { f: f.to_owned(), key: key.clone(), value };
-        operations.push(PlannedOperation { at: calm.duration, op, ..calm.read_of(&key) });
-        calm.duration += PAUSE;
+        operations.push(PlannedOperation { at: calm.schedule.duration, op, ..calm.read_of(&key) });
+        calm.schedule.duration += PAUSE;
     }
-    calm.clients.push(ClientPlan { operations });
+    calm.load.clients.push(ClientPlan { operations });
     calm
 }
 
@@ -329,14 +333,18 @@ fn with_burst(mut calm: Plan, Case { execution, .. }: &Case) -> Plan {
         let is_early = |event: &&Event| Some(Nanos(event.time.0)) <= execution.phases.healed;
         execution.history.iter().take_while(is_early).filter(|event| event.kind == kind).count()
     };
-    let (calls, attempts) =
-        (count(EventType::Invoke), calm.timeouts.operation.0.div_ceil(calm.timeouts.attempt.0));
+    let (calls, attempts) = (
+        count(EventType::Invoke),
+        calm.load.policy.timeouts.operation.0.div_ceil(calm.load.policy.timeouts.attempt.0),
+    );
     let retries = calls.saturating_sub(count(EventType::Ok)) * attempts as usize;
     let reads = calls.saturating_sub(calm.operations().count()) + calls / 2 + retries;
-    let Some(key) = calm.final_reads.first() else { return calm };
-    let read = PlannedOperation { at: calm.duration, ..calm.read_of(key) };
-    calm.clients.resize(calm.clients.len().max(CLIENTS), ClientPlan { operations: Vec::new() });
-    for client in &mut calm.clients[..CLIENTS] {
+    let Some(key) = calm.load.final_reads.first() else { return calm };
+    let read = PlannedOperation { at: calm.schedule.duration, ..calm.read_of(key) };
+    calm.load
+        .clients
+        .resize(calm.load.clients.len().max(CLIENTS), ClientPlan { operations: Vec::new() });
+    for client in &mut calm.load.clients[..CLIENTS] {
         client.operations.extend(std::iter::repeat_n(read.clone(), reads.div_ceil(CLIENTS)));
     }
     calm
@@ -349,7 +357,7 @@ const LOGIN: Excuse = Excuse {
     suspects: awaited,
     control: Some(|run, _| {
         let (mut plan, status) = (run.plan.clone(), control::refusal(&run.execution)?.status);
-        let setup = &mut plan.target.server.as_mut()?.setup;
+        let setup = &mut plan.target.server_mut()?.setup;
         if setup.iter().any(|step| step.detailed().login.is_some())
             || !matches!(status, None | Some(401 | 403))
         {
@@ -386,7 +394,7 @@ const NEW_VERSION: Excuse = Excuse {
     },
     control: Some(|run, _| {
         let mut plan = only_boot(&run.plan, Vec::new());
-        plan.baseline.starts_upgraded = true;
+        plan.schedule.start.is_upgraded = true;
         Some(on_behalf_of(&run.plan, "control", plan))
     }),
     explains: |_, Case { execution, .. }| {
@@ -415,22 +423,25 @@ fn recovery_if(run: &Case, shows: fn(&Case) -> bool) -> Vec<Property> {
 }
 
 /// A client program that hangs at the end violates `recovery` only if it does not hang without faults.
-const HANG: Excuse = Excuse {
-    purpose: Purpose::Control,
-    suspects: |run| recovery_if(run, has_hung),
-    control: Some(|run, _| {
-        // The usual time may be too short to notice a hang.
-        Some(Plan { recovery: run.plan.recovery.max(Nanos::from_secs(15)), ..without_faults(run) })
-    }),
-    explains: |_, calm| {
-        let error = calm.execution.trouble.as_ref().filter(|_| has_hung(calm))?;
-        let reason = format!("also in a control without faults, {error}");
-        Some(Explanation {
-            diagnostic: Some(Diagnostic::ClientUnresponsive),
-            ..Explanation::new(reason)
-        })
-    },
-};
+const HANG: Excuse =
+    Excuse {
+        purpose: Purpose::Control,
+        suspects: |run| recovery_if(run, has_hung),
+        control: Some(|run, _| {
+            // The usual time may be too short to notice a hang.
+            Some(without_faults(run).edited(|new| {
+                new.oracle.recovery = run.plan.oracle.recovery.max(Nanos::from_secs(15))
+            }))
+        }),
+        explains: |_, calm| {
+            let error = calm.execution.trouble.as_ref().filter(|_| has_hung(calm))?;
+            let reason = format!("also in a control without faults, {error}");
+            Some(Explanation {
+                diagnostic: Some(Diagnostic::ClientUnresponsive),
+                ..Explanation::new(reason)
+            })
+        },
+    };
 
 fn has_hung(case: &Case) -> bool {
     Note::all(&case.execution).any(|(_, note)| matches!(note, Note::ClientHung(_)))

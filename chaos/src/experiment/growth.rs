@@ -15,13 +15,13 @@ const WAITS: Range<Nanos> = Nanos::from_secs(30)..Nanos::from_secs(900);
 pub fn larger(original: &Plan) -> Option<Plan> {
     let (mut plan, above) = (original.clone(), original.baseline.values_above);
     let mut follows_writes = false;
-    for step in plan.script.iter_mut().filter(|step| !step.scaled) {
+    for step in plan.script_mut().iter_mut().filter(|step| !step.scaled) {
         match (&mut step.act, std::mem::take(&mut follows_writes)) {
             (Act::Load { operations, .. }, _)
                 if WRITES.contains(&operations.len())
                     && operations
                         .iter()
-                        .all(|planned| original.write.as_ref() == Some(&planned.op.f)) =>
+                        .all(|planned| original.load.write.as_ref() == Some(&planned.op.f)) =>
             {
                 let first = operations.clone();
                 for round in 1..FACTOR {
@@ -38,20 +38,22 @@ pub fn larger(original: &Plan) -> Option<Plan> {
             _ => {}
         }
     }
-    (plan.baseline.values_above, plan.duration) = (above * FACTOR, plan.duration * FACTOR);
-    (original.has_generated_steps() && plan.script != original.script).then_some(plan)
+    (plan.baseline.values_above, plan.schedule.duration) =
+        (above * FACTOR, plan.schedule.duration * FACTOR);
+    (original.has_generated_steps() && plan.script() != original.script()).then_some(plan)
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{Act, Nanos, Plan, Value, larger};
+    use super::{Act, Nanos, Value, larger};
     use crate::plan::script::{ScriptStep, Selection};
     use std::collections::BTreeSet;
 
     #[test]
     fn only_large_amounts_grow_and_values_stay_unique() {
         let with = |writes: u64, seconds| {
-            let mut plan = Plan { write: Some("put".to_owned()), ..crate::testing::plan() };
+            let mut plan =
+                crate::testing::plan().edited(|new| new.load.write = Some("put".to_owned()));
             let write = |number: u64| {
                 let mut write = plan.read_of(&"x".into());
                 (write.op.f, write.op.value) = ("put".to_owned(), Value::Text(number.to_string()));
@@ -60,12 +62,15 @@ mod tests {
             let (operations, to) = ((1..=writes).map(write).collect(), Selection::default());
             let time = Nanos::from_secs(seconds);
             let acts = [Act::Load { operations, to, retry: false }, Act::Wait { time }];
-            plan.script = acts.map(|act| ScriptStep::new(0, act)).into();
+            plan.set_script(acts.map(|act| ScriptStep::new(0, act)).into());
             plan.baseline.values_above = 1000;
             larger(&plan)
         };
         assert!(with(96, 12).is_none());
-        assert_eq!(with(96, 40).unwrap().script[1].act, Act::Wait { time: Nanos::from_secs(160) });
+        assert_eq!(
+            with(96, 40).unwrap().script()[1].act,
+            Act::Wait { time: Nanos::from_secs(160) }
+        );
         let plan = with(800, 1).unwrap();
         assert_eq!(BTreeSet::from_iter(plan.operations().map(|write| &write.op.value)).len(), 3200);
     }

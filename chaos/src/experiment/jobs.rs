@@ -27,23 +27,23 @@ impl Watch {
     /// `first` is the first plan of the workload, so that the result does not depend on which run ends first.
     pub fn new(first: &Plan) -> Watch {
         let mut plan = only_boot(first, Vec::new());
-        plan.baseline.observe =
-            first.target.server.as_ref().map_or(Nanos::ZERO, |server| server.patience);
+        plan.schedule.start.observe =
+            first.target.server().map_or(Nanos::ZERO, |server| server.patience);
         Watch { plan }
     }
 
     pub fn time(&self) -> Nanos {
-        self.plan.baseline.observe
+        self.plan.schedule.start.observe
     }
 
     /// The broken containers that may be jobs because they have no port, or that may have one among their processes.
     pub fn suspects(Case { plan, execution, .. }: &Case) -> States {
-        if plan.baseline.observe > Nanos::ZERO {
+        if plan.schedule.start.observe > Nanos::ZERO {
             return States::new();
         }
         let (crashed, unhealthy) = (crashed(execution), unhealthy(execution));
         let mut states = ServiceState::all(execution);
-        if let Some(template) = &plan.template {
+        if let Some(template) = &plan.load.template {
             states.retain(|node, state| !template.is_main_driver(*node, state.is_service()));
         }
         states.retain(|node, state| match state.kind() {
@@ -70,8 +70,8 @@ pub(super) const EXCUSE: Excuse = Excuse {
             late.get(node).is_some_and(|late| has_finished(early, late, crashed.contains(node)))
         });
         let (jobs, mut plan) = (BTreeSet::from_iter(jobs.into_keys()), run.plan.clone());
-        plan.baseline.observe = watched.plan.baseline.observe;
-        plan.baseline.restore_wait();
+        plan.schedule.start.observe = watched.plan.schedule.start.observe;
+        plan.schedule.wait.restore();
         (!jobs.is_empty()).then(|| Explanation {
             only: Some((explained(run, &jobs, true), jobs)),
             repetition: Some(plan),

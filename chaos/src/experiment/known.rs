@@ -35,7 +35,7 @@ pub(super) async fn after_short_wait(
 ) -> Case {
     let is_unknown =
         run.status() == Status::Unknown && Note::overdue(&run.execution).next().is_some();
-    if run.plan.baseline.whole_wait.is_none() || (missed(&run).is_empty() && !is_unknown) {
+    if run.plan.schedule.wait.whole_limit.is_none() || (missed(&run).is_empty() && !is_unknown) {
         return run;
     }
     let accepted = &lab.context.accepted;
@@ -58,7 +58,7 @@ pub(super) async fn after_short_wait(
         }
     }
     let mut plan = run.plan.clone();
-    plan.baseline.restore_wait();
+    plan.schedule.wait.restore();
     lab.forget(&missed_failures(&run));
     let missed = missed(&run);
     let undecided = run.doubting(&missed, "chaos stopped waiting early", accepted);
@@ -82,7 +82,10 @@ fn known_finding(lab: &Lab, run: &Case) -> Option<Id> {
 pub(super) fn record(lab: &Lab, case: &Case) {
     let causes = missed_failures(case).into_iter().filter(|failure| failure.follows.is_none());
     let waits = Vec::from_iter(causes.map(|failure| Probe::Wait(failure.id.clone())));
-    if case.plan.baseline.whole_wait.is_none() && !case.plan.has_deadline() && !waits.is_empty() {
+    if case.plan.schedule.wait.whole_limit.is_none()
+        && !case.plan.has_deadline()
+        && !waits.is_empty()
+    {
         lab.update_spent(|spent| {
             spent.probe_cost += spent.cost;
             spent.probes.extend(waits);

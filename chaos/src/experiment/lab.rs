@@ -114,7 +114,7 @@ impl Logged {
         let causes = case.failures.iter().filter(|failure| failure.follows.is_none());
         Logged {
             purpose,
-            seed: case.plan.seed,
+            seed: case.plan.id.seed,
             status: case.status(),
             failures: causes.map(|failure| failure.id.clone()).collect(),
             case: is_kept.then(|| Box::new(case.clone())),
@@ -292,7 +292,7 @@ impl Lab {
         const MAX_CONTROLS: usize = 64;
         let known = || self.context.controls.lock().unwrap_or_else(PoisonError::into_inner);
         let key =
-            format!("{} {:?}", plan.fingerprint(), (&plan.boot, &plan.machine, &plan.baseline));
+            serde_json::to_string(&plan.clone().with_lineage(None)).expect("a plan is plain data");
         if let Some(control) = known().get(&key) {
             self.log(purpose, control);
             return Some(control.clone());

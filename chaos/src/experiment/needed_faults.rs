@@ -17,9 +17,9 @@ pub struct NeededFaults(BTreeSet<String>);
 impl NeededFaults {
     /// A fix may remove the I/O point that a fault waits for. The search of new points makes up for that.
     pub fn of(finding: &Id, counterexample: &Plan) -> NeededFaults {
-        let planned = counterexample.faults.iter();
+        let planned = counterexample.faults().iter();
         let planned = planned.filter(|planned| !matches!(planned.when, Moment::Point { .. }));
-        let of_steps = counterexample.script.iter().filter_map(|step| step.act.fault_kind());
+        let of_steps = counterexample.script().iter().filter_map(|step| step.act.fault_kind());
         let kinds = planned.map(|planned| planned.fault.kind()).chain(of_steps);
         let mut names: BTreeSet<_> =
             kinds.filter(|kind| is_needed(kind, finding)).filter_map(name_of_class).collect();
@@ -35,7 +35,7 @@ impl NeededFaults {
         let mut attempts = Vec::from_iter(records.map(|own| (name_of_class(&own.kind), own)));
         if case.execution.faults.iter().any(|record| record.kind == command::KIND.name) {
             let (plan, records) = with_records(&case.plan, &case.execution);
-            let pairs = plan.faults.iter().zip(records);
+            let pairs = plan.faults().iter().zip(records);
             attempts.extend(
                 pairs.filter_map(|(planned, own)| Some((name_of_command(&planned.fault), own?))),
             );

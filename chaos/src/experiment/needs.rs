@@ -140,8 +140,8 @@ async fn with_all_checks(
     original: &Plan,
     signature: &Signature,
 ) -> Option<Case> {
-    let mut plan = Plan { checks: original.checks.clone(), ..case.plan.clone() };
-    plan.baseline.overtime = original.baseline.overtime;
+    let mut plan = case.plan.clone().with_checks(original.oracle.checks.clone());
+    plan.schedule.wait.overtime = original.schedule.wait.overtime;
     let id = |case: &Case| case.find(signature).map(|failure| failure.id.clone());
     if plan == case.plan {
         return Some(case);
@@ -157,7 +157,7 @@ fn shorten(plans: &mut [Plan], case: &Case, signature: &Signature) {
     let Some((seen, ready)) = violation.time.zip(case.execution.phases.ready) else { return };
     let end = seen.saturating_sub(ready) + SLACK;
     for plan in plans {
-        if end < plan.duration {
+        if end < plan.schedule.duration {
             *plan = super::vary::until(plan, end);
         }
         limit_overtime(plan, case, &violation);
@@ -167,9 +167,9 @@ fn shorten(plans: &mut [Plan], case: &Case, signature: &Signature) {
 /// Only the violation of a time limit needs the whole overtime.
 fn limit_overtime(plan: &mut Plan, case: &Case, violation: &Violation) {
     let (property, seen) = (violation.property, violation.time);
-    if seen.is_some() && !property.is_timed() && plan.baseline.overtime.is_some() {
+    if seen.is_some() && !property.is_timed() && plan.schedule.wait.overtime.is_some() {
         plan.limit_overtime(overtime_to_show(&case.plan, Some(property), seen, &case.execution));
-        plan.checks.retain(|property| !property.is_timed());
+        plan.oracle.checks.retain(|property| !property.is_timed());
     }
 }
 
@@ -212,7 +212,7 @@ fn in_schedules(
     lab.series(purpose, plans.len() * schedules.len() * seeds, move |number| {
         let (plan, schedule) =
             (plans[number % plans.len()].clone(), schedules.start * seeds + number / plans.len());
-        let seed = vary::seed(plan.seed, &format!("schedule {schedule}"));
+        let seed = vary::seed(plan.id.seed, &format!("schedule {schedule}"));
         if schedule == 0 { plan } else { vary::reschedule(plan, fork, seed) }
     })
 }

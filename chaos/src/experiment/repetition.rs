@@ -37,7 +37,7 @@ pub(super) async fn after_date_jump(lab: &Lab, run: Case) -> Case {
         return run;
     }
     let mut plan = on_behalf_of(&run.plan, "same date", run.plan.clone());
-    plan.baseline.keeps_date = true;
+    plan.schedule.wait.keeps_date = true;
     let Some(control) = lab.execute(Purpose::SameDate, plan).await else { return run };
     lab.discard(Purpose::SameDate);
     let recurs = |property: Property| {
@@ -71,7 +71,7 @@ fn doubted_by_date(run: &Case) -> Vec<ViolationKind> {
     }
     let mut execution = run.execution.clone();
     execution.facts.entries.retain(|(_, fact)| !is_jump(fact));
-    let outcomes = check(&Plan { checks, ..run.plan.clone() }, &execution, &Budget::default());
+    let outcomes = check(&run.plan.clone().with_checks(checks), &execution, &Budget::default());
     let violations = outcomes.iter().filter_map(|outcome| outcome.violation());
     violations
         .filter(|violation| violation.events.is_empty())
@@ -102,14 +102,14 @@ pub(super) fn with_fewer_probes(run: &Case) -> Option<Plan> {
 
 /// A node that exits in this first boot, and serves in another, has crashed. One that always exits is described wrongly.
 pub(super) async fn after_boot(lab: &Lab, mut run: Case) -> Case {
-    if run.status() != Status::Unknown || !run.plan.checks.contains(&Property::NO_CRASH) {
+    if run.status() != Status::Unknown || !run.plan.oracle.checks.contains(&Property::NO_CRASH) {
         return run;
     }
     let Some(exited) = boot_samples(&run, false).first().copied() else { return run };
     let plan = only_boot(&run.plan, Vec::new());
     let mut boots = lab.series(Purpose::AnotherBoot, BOOTS, move |number| {
-        let seed = vary::seed(plan.seed, &format!("boot {number}"));
-        on_behalf_of(&plan, "boot", Plan { seed, ..plan.clone().with_boot(seed) })
+        let seed = vary::seed(plan.id.seed, &format!("boot {number}"));
+        on_behalf_of(&plan, "boot", plan.clone().with_boot(seed).with_seed(seed))
     });
     while let Some((_, boot)) = boots.next().await {
         if boot.execution.phases.ready.is_some() || boot_samples(&boot, true).contains(&exited) {
@@ -126,7 +126,7 @@ pub(super) async fn after_startup_faults(lab: &Lab, run: Case) -> Case {
     let samples = |case: &Case| Some(Samples::of(&case.execution, Stage::Operations)?.1);
     let is_in_doubt = run.status() == Status::Valid
         && run.plan.has_startup_faults()
-        && run.plan.checks.contains(&Property::RECOVERY)
+        && run.plan.oracle.checks.contains(&Property::RECOVERY)
         && run.plan.baseline.required.is_empty();
     let own = is_in_doubt.then(|| samples(&run)).flatten();
     let Some(own) = own.filter(|own| !own.after.iter().all(Sample::works)) else { return run };
@@ -147,7 +147,10 @@ pub(super) async fn after_startup_faults(lab: &Lab, run: Case) -> Case {
 }
 
 pub(super) fn only_boot(plan: &Plan, checks: Vec<Property>) -> Plan {
-    Plan { clients: Vec::new(), checks, duration: Nanos::from_millis(100), ..without_faults(plan) }
+    without_faults(plan)
+        .with_clients(Vec::new())
+        .with_checks(checks)
+        .with_duration(Nanos::from_millis(100))
 }
 
 /// The nodes that listened when a boot failed, or else those that had exited.
@@ -178,6 +181,6 @@ pub fn is_only_stalled(run: &Case, world: WorldKind) -> bool {
     let mut punctual = run.execution.clone();
     (punctual.lag, punctual.lost) = (Nanos::ZERO, 0);
     let no_search = Budget { expired: &|| true, ..Budget::default() };
-    let outcomes = check(&Plan { checks, ..run.plan.clone() }, &punctual, &no_search);
+    let outcomes = check(&run.plan.clone().with_checks(checks), &punctual, &no_search);
     !outcomes.iter().any(|outcome| is_unknown(&outcome.verdict))
 }

@@ -29,7 +29,7 @@ fn with_terminal(run: &Case) -> Option<Plan> {
         return None;
     }
     let mut plan = run.plan.clone();
-    (plan.target.server.as_mut()?.terminal.replace(true) != Some(true)).then_some(plan)
+    (plan.target.server_mut()?.terminal.replace(true) != Some(true)).then_some(plan)
 }
 
 /// A node that seems to lead or to follow wrongly may only have its latest line in a buffer.
@@ -45,13 +45,14 @@ pub(super) const EXCUSE: Excuse = Excuse {
 
 /// Looks for forbidden lines that a valid run may have kept in a buffer.
 pub(super) async fn probe(lab: &Lab, run: &Case) -> Option<()> {
-    let forbids = run.plan.invariants.iter().any(|invariant| invariant.never_logged.is_some());
+    let forbids =
+        run.plan.oracle.invariants.iter().any(|invariant| invariant.never_logged.is_some());
     if run.status() != Status::Valid || !forbids {
         return None;
     }
     let mut plan = with_terminal(run)?;
-    plan.checks.retain(|check| *check == Property::INVARIANTS);
-    plan.invariants.retain(|invariant| invariant.never_logged.is_some());
+    plan.oracle.checks.retain(|check| *check == Property::INVARIANTS);
+    plan.oracle.invariants.retain(|invariant| invariant.never_logged.is_some());
     let began = lab.begin_probe(&Probe::Terminal)?;
     lab.execute(Purpose::Terminal, on_behalf_of(&run.plan, "terminal", plan)).await;
     lab.end_probe(Probe::Terminal, began);

@@ -47,16 +47,14 @@ fn plan(faults: &str) -> Plan {
         PlannedFault { at: Nanos(1), when: Moment::Anytime, lasts: Nanos(1), fault, draw: 0 }
     };
     let checks = vec![Property::LINEARIZABLE, Property::NO_CRASH, Property::RECOVERY];
-    Plan {
-        nodes: 1,
-        faults: faults.split_whitespace().map(planned).collect(),
-        checks,
-        ..testing::plan()
-    }
+    testing::plan()
+        .with_faults(faults.split_whitespace().map(planned).collect())
+        .with_checks(checks)
+        .edited(|new| new.nodes = 1)
 }
 
 fn has(plan: &Plan, kind: &str) -> bool {
-    plan.faults.iter().any(|planned| planned.fault.kind() == kind)
+    plan.faults().iter().any(|planned| planned.fault.kind() == kind)
 }
 
 /// A write of another key, the write of `x`, the faults, and the final read of `x`.
@@ -67,7 +65,7 @@ fn store(plan: &Plan, put: Result<Value, EventType>, get: Result<Value, EventTyp
         clients.did(0, (10, 20), ("put", "x", 1.into()), put);
         clients.did(0, (300, 310), ("get", "x", Value::Nil), get);
     });
-    for (index, planned) in plan.faults.iter().enumerate() {
+    for (index, planned) in plan.faults().iter().enumerate() {
         let record = testing::fault(planned.fault.kind(), (100, 110), &[1], &[]);
         execution.faults.push(FaultRecord { index, ..record });
     }
@@ -148,7 +146,7 @@ fn summary(Conclusion { value, trials, .. }: &Conclusion<Examined>) -> String {
 fn an_acceptance_must_explain_the_whole_run() {
     let table: [(&str, Program, &str); 10] = [
         ("kill", volatile, ""),
-        ("power-cut", |plan| loses_if(!plan.faults.is_empty(), plan), ""),
+        ("power-cut", |plan| loses_if(!plan.faults().is_empty(), plan), ""),
         (
             "power-cut",
             |plan| loses_if(has(plan, "power-cut"), plan),
@@ -164,10 +162,10 @@ fn an_acceptance_must_explain_the_whole_run() {
         ),
         (
             "kill pause",
-            |plan| loses_if(plan.faults.len() == 2, plan),
+            |plan| loses_if(plan.faults().len() == 2, plan),
             "linearizable/lost-write@restart+network",
         ),
-        ("kill", |plan| hangs_if(plan.faults.is_empty(), volatile(plan)), "acceptance-unproven"),
+        ("kill", |plan| hangs_if(plan.faults().is_empty(), volatile(plan)), "acceptance-unproven"),
         (
             "kill pause",
             |plan| crashes_if(!has(plan, "pause"), volatile(plan)),
@@ -177,7 +175,7 @@ fn an_acceptance_must_explain_the_whole_run() {
     for (row, (faults, program, expected)) in table.into_iter().enumerate() {
         let conclusion = examined(plan(faults), program, &accepting(&[LOSS]));
         assert_eq!(summary(&conclusion), expected, "row {row}");
-        assert_eq!(conclusion.value.case.plan.id(), plan(faults).id());
+        assert_eq!(conclusion.value.case.plan.run_id(), plan(faults).run_id());
     }
     let stronger = accepting(&["linearizable/lost-write@power-cut"]);
     assert_eq!(summary(&examined(plan("kill"), volatile, &stronger)), LOSS);
@@ -219,12 +217,13 @@ fn a_short_wait_never_shows_a_new_violation() {
     fn stuck_if(condition: bool, plan: &Plan) -> Recorded {
         store(plan, Ok(Value::Nil), if condition { Err(EventType::Info) } else { Ok(1.into()) })
     }
-    let stuck: Program = |plan| stuck_if(!plan.faults.is_empty(), plan);
-    let slow: Program = |plan| stuck_if(plan.baseline.whole_wait.is_some(), plan);
+    let stuck: Program = |plan| stuck_if(!plan.faults().is_empty(), plan);
+    let slow: Program = |plan| stuck_if(plan.schedule.wait.whole_limit.is_some(), plan);
     let waiting = |faults: &str, most: Nanos| {
         let mut plan = plan(faults);
-        plan.baseline.overtime = Some(Overtime { limit: Overtime::LIMIT, has_deadline: false });
-        plan.baseline.shorten_wait(most);
+        plan.schedule.wait.overtime =
+            Some(Overtime { limit: Overtime::LIMIT, has_deadline: false });
+        plan.schedule.wait.shorten(most);
         plan
     };
     for accepted in [&[][..], &["recovery/did-not-serve@restart"]] {
@@ -239,12 +238,12 @@ fn a_short_wait_never_shows_a_new_violation() {
         ] {
             let plan = waiting(faults, Nanos::from_secs(5));
             assert_eq!(
-                Plan { failover: None, ..plan.clone() }.failover_limit(),
+                plan.clone().edited(|new| new.oracle.failover = None).failover_limit(),
                 Some(Overtime::LIMIT)
             );
             let case = examined_after(&probes, plan, program, &context).value.0.case;
             let result =
-                (case.status(), case.open().count(), case.plan.baseline.whole_wait.is_none());
+                (case.status(), case.open().count(), case.plan.schedule.wait.whole_limit.is_none());
             assert_eq!(result, (status, open, is_whole), "{faults} {accepted:?}");
         }
     }
@@ -271,16 +270,21 @@ fn a_former_id_accepts_its_crash_and_the_id_of_another_crash_does_not() {
 fn an_id_is_provisional_unless_trials_have_decided_each_suspect() {
     let table: [(Program, usize, Option<&str>, bool); 6] = [
         // A rare race, which no trial has again.
-        (|plan| loses_if(plan.faults.len() == 2 && plan.noise.is_empty(), plan), 99, None, true),
+        (
+            |plan| loses_if(plan.faults().len() == 2 && plan.exact.noise.is_empty(), plan),
+            99,
+            None,
+            true,
+        ),
         // A frequent one, which only the first trials lack.
         (
-            |plan| loses_if(plan.faults.len() == 2 || !plan.noise.is_empty(), plan),
+            |plan| loses_if(plan.faults().len() == 2 || !plan.exact.noise.is_empty(), plan),
             99,
             Some("linearizable/lost-write"),
             false,
         ),
         (volatile, 99, Some(LOSS), false),
-        (|plan| loses_if(plan.faults.len() == 2, plan), 99, None, false),
+        (|plan| loses_if(plan.faults().len() == 2, plan), 99, None, false),
         (|plan| hangs_if(!has(plan, "pause"), volatile(plan)), 99, None, true),
         (volatile, 0, None, true),
     ];
@@ -297,14 +301,15 @@ fn an_id_is_provisional_unless_trials_have_decided_each_suspect() {
 
 fn of_server(faults: &str) -> Plan {
     let mut plan = plan(faults);
-    plan.target.server = Some(serde_saphyr::from_str("api: kv\npatience: 60").unwrap());
+    plan.target.system =
+        crate::plan::System::Server(serde_saphyr::from_str("api: kv\npatience: 60").unwrap());
     plan
 }
 
 #[test]
 fn a_slow_job_excuses_only_its_own_crash() {
     fn project(is_job: bool, loses: bool, plan: &Plan) -> Recorded {
-        let is_early = plan.baseline.observe == Nanos::ZERO;
+        let is_early = plan.schedule.start.observe == Nanos::ZERO;
         let mut execution = crashes_if(is_early, loses_if(loses && is_early, plan));
         let state = ServiceState { is_job: is_job && !is_early, ..ServiceState::default() };
         execution.record(Nanos::ZERO, NodeId(1), Note::Service(state));
@@ -352,12 +357,12 @@ fn a_refusal_is_blamed_on_the_faults_only_if_its_control_passes() {
         ),
         (|plan| full_if(true, durable(plan)), "refused-without-faults", Status::Unknown),
         (
-            |plan| hangs_if(plan.faults.is_empty(), full_if(true, durable(plan))),
+            |plan| hangs_if(plan.faults().is_empty(), full_if(true, durable(plan))),
             "",
             Status::Unknown,
         ),
         (
-            |plan| full_if(true, loses_if(plan.faults.is_empty(), plan)),
+            |plan| full_if(true, loses_if(plan.faults().is_empty(), plan)),
             "linearizable/lost-write refused-without-faults kept",
             Status::Invalid,
         ),
@@ -391,7 +396,7 @@ fn an_outage_under_a_pause_gets_a_drill_only_if_a_kill_is_survived() {
     fn cluster(survives: [bool; 2], plan: &Plan) -> Recorded {
         let (at, mut execution) = (Nanos::from_millis, durable(plan));
         execution.nodes.resize(3, NodeRecord::default());
-        if plan.drill.is_empty() {
+        if plan.drill().is_empty() {
             let (expected, seen) = Default::default();
             let step =
                 ScriptFailure { step: 1, line: 0, expected, seen, entered: at(100), time: at(110) };
@@ -400,7 +405,7 @@ fn an_outage_under_a_pause_gets_a_drill_only_if_a_kill_is_survived() {
             execution.faults =
                 vec![FaultRecord { ended: None, ..testing::fault("pause", (400, 400), &[1], &[]) }];
             execution.phases.drilled =
-                survives[usize::from(plan.baseline.silence.is_some())].then_some(at(500));
+                survives[usize::from(plan.schedule.silence.is_some())].then_some(at(500));
         }
         execution
     }
@@ -408,12 +413,17 @@ fn an_outage_under_a_pause_gets_a_drill_only_if_a_kill_is_survived() {
         (|plan| cluster([false, false], plan), "", 1),
         (|plan| cluster([true, true], plan), "", 3),
         // The steps leave a replica stuck.
-        (|plan| cluster([plan.script.is_empty(), true], plan), "recovery/did-not-serve@network", 4),
+        (
+            |plan| cluster([plan.script().is_empty(), true], plan),
+            "recovery/did-not-serve@network",
+            4,
+        ),
         (|plan| cluster([true, false], plan), "recovery/did-not-serve@network", 3),
     ];
-    let mut plan =
-        Plan { nodes: 3, script: vec![ScriptStep::new(0, Act::Heal)], ..of_server("pause") };
-    plan.baseline.overtime = Some(Overtime { limit: Overtime::LIMIT, has_deadline: false });
+    let mut plan = of_server("pause")
+        .with_script(vec![ScriptStep::new(0, Act::Heal)])
+        .edited(|new| new.nodes = 3);
+    plan.schedule.wait.overtime = Some(Overtime { limit: Overtime::LIMIT, has_deadline: false });
     for (program, expected, executions) in table {
         let context = Arc::new(Context { may_drill: true, ..Context::new(WorldKind::Exact) });
         let conclusion = examined(plan.clone(), program, &context);
@@ -427,8 +437,8 @@ fn an_outage_under_a_pause_gets_a_drill_only_if_a_kill_is_survived() {
     let context = Arc::new(Context { may_drill: true, ..Context::new(WorldKind::Processes) });
     assert_eq!(examined(plan.clone(), random_primary, &context).value.case.status(), Status::Valid);
     let inconclusive: [Program; 2] = [
-        |plan| hangs_if(plan.baseline.silence.is_some(), cluster([true, true], plan)),
-        |plan| hangs_if(!plan.drill.is_empty(), cluster([true, true], plan)),
+        |plan| hangs_if(plan.schedule.silence.is_some(), cluster([true, true], plan)),
+        |plan| hangs_if(!plan.drill().is_empty(), cluster([true, true], plan)),
     ];
     for program in inconclusive {
         let context = Arc::new(Context { may_drill: true, ..Context::new(WorldKind::Exact) });
@@ -456,10 +466,11 @@ fn churn_that_gave_up_on_a_majority_gets_the_control_of_a_drill() {
         (|plan| churn(plan, "kill", (400, 1100), &[2]), 0),
     ];
     let step = ScriptStep { scaled: true, ..ScriptStep::new(0, Act::Heal) };
-    let mut plan = Plan { nodes: 3, script: vec![step], ..of_server("pause") };
-    plan.target.server =
-        Some(serde_saphyr::from_str("api: kv\npatience: 60\nclient: ./client").unwrap());
-    plan.baseline.overtime = Some(Overtime { limit: Overtime::LIMIT, has_deadline: false });
+    let mut plan = of_server("pause").with_script(vec![step]).edited(|new| new.nodes = 3);
+    plan.target.system = crate::plan::System::Server(
+        serde_saphyr::from_str("api: kv\npatience: 60\nclient: ./client").unwrap(),
+    );
+    plan.schedule.wait.overtime = Some(Overtime { limit: Overtime::LIMIT, has_deadline: false });
     for (row, (program, executions)) in table.into_iter().enumerate() {
         let context = Arc::new(Context { may_drill: true, ..Context::new(WorldKind::Exact) });
         let conclusion = examined(plan.clone(), program, &context);
@@ -503,7 +514,7 @@ fn verified_accepting(
     let experiment =
         Experiment::new(&context, |lab| measure(lab, small.clone(), None, signature.clone()));
     let measured = drive(experiment, broken, usize::MAX).value;
-    let with = |faults| vec![Plan { faults: plan(faults).faults, ..small.clone() }];
+    let with = |faults| vec![small.clone().with_faults(plan(faults).faults().to_vec())];
     let claim = Claim {
         signature,
         before: measured.rate,
@@ -534,20 +545,20 @@ fn a_fix_needs_evidence_and_breadth() {
         (durable, true, Valid, "Only a longer campaign"),
         (|plan| refuses_if(has(plan, "kill"), plan), true, Valid, "1 new run passed"),
         (
-            |plan| crashes_if(plan.faults.len() == 3, durable(plan)),
+            |plan| crashes_if(plan.faults().len() == 3, durable(plan)),
             false,
             Invalid,
             "another failure occurred",
         ),
-        (|plan| loses_if(plan.seed % 4 == 0, plan), false, Invalid, ""),
+        (|plan| loses_if(plan.id.seed % 4 == 0, plan), false, Invalid, ""),
         (
-            |plan| loses_if(plan.faults.len() == 2, plan),
+            |plan| loses_if(plan.faults().len() == 2, plan),
             false,
             Invalid,
             "in which it was found still fails",
         ),
         (
-            |plan| loses_if(plan.faults.len() == 3, plan),
+            |plan| loses_if(plan.faults().len() == 3, plan),
             false,
             Invalid,
             "a new run has the same symptom",
@@ -559,7 +570,7 @@ fn a_fix_needs_evidence_and_breadth() {
             Invalid,
             "another failure hides it",
         ),
-        (|plan| hangs_if(plan.seed % 2 == 0, durable(plan)), false, Valid, "had no verdict"),
+        (|plan| hangs_if(plan.id.seed % 2 == 0, durable(plan)), false, Valid, "had no verdict"),
     ];
     for (row, (edited, is_fixed, expected, words)) in table.into_iter().enumerate() {
         let (verification, status) = verified(&plan("kill"), volatile, edited, usize::MAX);
@@ -576,8 +587,8 @@ fn a_fix_needs_evidence_and_breadth() {
 
 /// A durable store at which this fault has no effect.
 fn resists_if(condition: bool, fault: &str, plan: &Plan) -> Recorded {
-    let (mut execution, fault) = (durable(plan), self::plan(fault).faults.remove(0).fault);
-    for (record, planned) in execution.faults.iter_mut().zip(&plan.faults) {
+    let (mut execution, fault) = (durable(plan), self::plan(fault).faults()[0].fault.clone());
+    for (record, planned) in execution.faults.iter_mut().zip(plan.faults()) {
         if condition && planned.fault == fault {
             (record.effect, record.what) = (None, "it was refused".to_owned());
         }
@@ -594,9 +605,9 @@ fn each_fault_that_a_finding_needs_must_take_effect_in_its_verification() {
             |plan| resists_if(true, "compact", plan),
             Some("the command `compact`"),
         ),
-        ("kill compact", |plan| resists_if(plan.seed % 2 == 0, "compact", plan), None),
+        ("kill compact", |plan| resists_if(plan.id.seed % 2 == 0, "compact", plan), None),
         // Only the original plan shows that the fault still works.
-        ("kill", |plan| resists_if(plan.faults.len() == 1, "kill", plan), None),
+        ("kill", |plan| resists_if(plan.faults().len() == 1, "kill", plan), None),
     ];
     for (faults, edited, expected) in table {
         let (verification, _) = verified(&plan(faults), volatile, edited, usize::MAX);
@@ -621,7 +632,7 @@ fn an_unproven_acceptance_leaves_a_fix_unverified() {
 
 /// A test with subtests. These are their outcomes for odd seeds, and all pass for the others.
 fn suite(name: &str, subtests: &[(&str, TestOutcome)], plan: &Plan) -> Recorded {
-    let is_odd = plan.seed % 2 == 1;
+    let is_odd = plan.id.seed % 2 == 1;
     let result = |(own, outcome): &(&str, TestOutcome)| {
         (format!("{name}/{own}"), if is_odd { *outcome } else { Passed })
     };
@@ -643,7 +654,7 @@ fn suite(name: &str, subtests: &[(&str, TestOutcome)], plan: &Plan) -> Recorded 
 }
 
 fn of_tests() -> Plan {
-    Plan { checks: vec![Property::TESTS], ..plan("") }
+    plan("").with_checks(vec![Property::TESTS])
 }
 
 #[test]
@@ -689,7 +700,7 @@ fn a_measurement_counts_siblings_of_a_rare_failure_and_prefers_a_plan_that_fails
         let function = |lab| measure(lab, plan(small), Some(plan("kill pause")), signature);
         let Conclusion { value, trials, .. } =
             drive(Experiment::new(&accepting(&[]), function), volatile, 99);
-        (value.rate.unwrap().failed, value.plan.faults.len(), trials.len())
+        (value.rate.unwrap().failed, value.plan.faults().len(), trials.len())
     };
     assert_eq!(measured(LOSS, "kill"), (8, 1, 8));
     assert_eq!(measured(LOSS, "pause"), (8, 2, 18));
@@ -700,7 +711,7 @@ fn a_measurement_counts_siblings_of_a_rare_failure_and_prefers_a_plan_that_fails
 #[test]
 fn a_loop_that_ends_early_is_no_pass() {
     let (mut plan, accepted) = (plan("kill"), &std::collections::BTreeSet::new());
-    plan.script = vec![ScriptStep::new(0, Act::Wait { time: Nanos(1) }); 20];
+    plan.set_script(vec![ScriptStep::new(0, Act::Wait { time: Nanos(1) }); 20]);
     let judge = |execution| Case::check(plan.clone(), execution, accepted, &Budget::default());
     let signature = &judge(volatile(&plan)).failures[0].signature();
     for (end, result) in [

@@ -40,7 +40,7 @@ pub(super) async fn compare(lab: &Lab, run: &Case) -> Option<Diagnostic> {
     let (began, plan) = (lab.begin_probe(&Probe::Throughput)?, with_burst(run)?);
     let rates = async {
         let after = rate(&lab.execute(Purpose::Throughput, plan.clone()).await?)?;
-        let calm = Plan { faults: Vec::new(), ..plan };
+        let calm = plan.with_faults(Vec::new());
         Some((rate(&lab.execute(Purpose::Throughput, calm).await?)?, after))
     };
     let rates = rates.await;
@@ -51,7 +51,7 @@ pub(super) async fn compare(lab: &Lab, run: &Case) -> Option<Diagnostic> {
         factor,
         before,
         after,
-        run: run.plan.id(),
+        run: run.plan.run_id(),
     })
 }
 
@@ -81,7 +81,7 @@ fn ends_slowly(execution: &Execution) -> Option<bool> {
 
 /// The time that a job took while the run's backlog was worked off, if it had one.
 pub fn backlog_pace(plan: &Plan, execution: &Execution) -> Option<Nanos> {
-    if plan.read != SUBMIT.read {
+    if plan.load.read != SUBMIT.read {
         return None;
     }
     time_per_late_job(&Timeline::of(execution).operations, execution.phases.healed?.0)
@@ -114,56 +114,54 @@ fn confirmations<'a>(operations: &[Operation<'a>]) -> BTreeMap<&'a Value, u64> {
 }
 
 fn with_burst(Case { plan: run, execution, .. }: &Case) -> Option<Plan> {
-    let server = run.target.server.as_ref()?;
+    let server = run.target.server()?;
     // The owners of locks wait for each other.
     let api = APIS.iter().find(|api| api.name == server.api && api.name != LOCK.name)?;
-    let mut plan = Plan {
-        drill: Vec::new(),
-        tour: Vec::new(),
-        checks: Vec::new(),
-        ..run.as_executed(execution)
-    };
+    let mut plan = run
+        .as_executed(execution)
+        .with_drill(Vec::new())
+        .with_tour(Vec::new())
+        .with_checks(Vec::new());
     let write = api
         .operations
         .iter()
         .find(|known| !known.reads && plan.operations().any(|planned| planned.op.f == known.f))?;
-    plan.faults.retain(|fault| fault.at < plan.duration);
-    for fault in &mut plan.faults {
-        fault.lasts = fault.lasts.min(plan.duration - fault.at);
-    }
+    plan.end_faults_at(plan.schedule.duration);
     let at = execution.phases.end - execution.phases.ready? + REST;
     let (mut values, mut rng) = (
         Values::new(plan.nodes, 1).above(plan.baseline.values_above + 1000),
-        Rng::stream(plan.seed, "burst"),
+        Rng::stream(plan.id.seed, "burst"),
     );
     for (client, key) in
-        (0..plan.clients.len()).cycle().zip(run.final_reads.iter().cycle()).take(BURST)
+        (0..plan.load.clients.len()).cycle().zip(run.load.final_reads.iter().cycle()).take(BURST)
     {
         let op = Op {
             f: write.f.to_owned(),
             key: key.clone(),
             value: (write.argument)(&mut values, &mut rng),
         };
-        plan.clients[client].operations.push(PlannedOperation { at, op, ..run.read_of(key) });
+        plan.load.clients[client].operations.push(PlannedOperation { at, op, ..run.read_of(key) });
     }
     if api.name == SUBMIT.name {
         // Every second `confirm` asks for one of the last jobs.
         let times = std::iter::successors(Some(SHORTEST), |time| {
             Some(*time + *time / 20).filter(|next| *next < LONGEST)
         });
-        let confirm = run.read_of(run.final_reads.first()?);
-        plan.clients
+        let confirm = run.read_of(run.load.final_reads.first()?);
+        plan.load
+            .clients
             .first_mut()?
             .operations
             .extend(times.map(|time| PlannedOperation { at: at + time, ..confirm.clone() }));
     }
-    (plan.duration, plan.baseline.overtime) = (at + LONGEST, None);
+    (plan.schedule.duration, plan.schedule.wait.overtime) = (at + LONGEST, None);
     Some(on_behalf_of(run, "throughput", plan))
 }
 
 /// Writes per minute, until one in the second half of the burst was done. A job is done when it is confirmed.
 fn rate(Case { plan, execution, .. }: &Case) -> Option<u64> {
-    let span = (execution.phases.ready? + plan.duration - LONGEST).0..execution.phases.healed?.0;
+    let span =
+        (execution.phases.ready? + plan.schedule.duration - LONGEST).0..execution.phases.healed?.0;
     let operations = Timeline::of(execution).operations;
     let confirmed = confirmations(&operations);
     let is_in_burst = |write: &&Operation<'_>| {

@@ -10,7 +10,7 @@ use crate::check::control::without_faults;
 use crate::client::padding::{self, MAX_SIZE, SIZE_RANGES};
 use crate::client::to_checker;
 use crate::plan::script::{Act, Condition, ScriptStep, Selection};
-use crate::plan::{ClientPlan, Plan, PlannedOperation};
+use crate::plan::{ClientPlan, Plan, PlannedOperation, ReadNodes};
 use crate::workload::Workload;
 use chaos_node::{Nanos, Op, Value, is_compare_and_set};
 use chaos_property::{Execution, Timeline};
@@ -35,7 +35,7 @@ fn text(number: u64) -> Value {
 
 /// The trial on the cluster of this run: one client writes ever longer values, and reads each back.
 pub fn plan(workload: &Workload, run: &Plan) -> Option<Plan> {
-    let (write, key) = (workload.padded_write()?, run.final_reads.first()?);
+    let (write, key) = (workload.padded_write()?, run.load.final_reads.first()?);
     let mut used = workload.choices.operations.iter().flatten();
     let compare = used.find(|(operation, weight)| *weight > 0 && is_compare_and_set(operation.f));
     let send = |f: &str, value| PlannedOperation {
@@ -62,24 +62,34 @@ pub fn plan(workload: &Workload, run: &Plan) -> Option<Plan> {
             optional: true,
         },
     ];
-    let mut plan = Plan {
-        script: acts.map(|act| ScriptStep::new(0, act)).into(),
-        clients: vec![ClientPlan { operations: Vec::new() }],
-        duration: LIMIT,
-        max_value_size: MAX_SIZE,
-        final_reads: vec![key.clone()],
-        checks: run.checks.iter().copied().filter(|check| *check == Property::NO_CRASH).collect(),
-        sticky: false,
-        ..without_faults(run)
-    };
+    let mut plan = without_faults(run)
+        .with_script(acts.map(|act| ScriptStep::new(0, act)).into())
+        .with_clients(vec![ClientPlan { operations: Vec::new() }])
+        .with_duration(LIMIT)
+        .with_checks(
+            run.oracle
+                .checks
+                .iter()
+                .copied()
+                .filter(|check| *check == Property::NO_CRASH)
+                .collect(),
+        )
+        .edited(|new| {
+            new.load.max_value_size = MAX_SIZE;
+            new.load.final_reads = vec![key.clone()];
+            new.load.policy.sticky = false;
+        });
     plan.baseline.operations.clear();
-    (plan.baseline.awaits_convergence, plan.baseline.tries_each_node) = (false, false);
+    plan.schedule.wait.awaits_convergence = false;
+    if plan.tries_each_node() {
+        plan.load.read_nodes = ReadNodes::Any;
+    }
     Some(on_behalf_of(run, "long values", plan))
 }
 
 /// The maximum size for later runs. None if the experiment was stopped.
 pub async fn max_size(lab: Lab, plan: Plan) -> Option<u32> {
-    let unchecked = Plan { checks: Vec::new(), ..plan.clone() };
+    let unchecked = plan.clone().with_checks(Vec::new());
     let execution = lab.execute(Purpose::ValueSize, unchecked).await?.execution;
     let size = accepted_size(&execution);
     if size > 0 && execution.nodes.iter().any(|node| node.crashed.is_some()) {

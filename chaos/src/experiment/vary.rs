@@ -23,14 +23,14 @@ pub enum Fork {
 pub fn reschedule(mut plan: Plan, fork: Fork, seed: u64) -> Plan {
     match fork {
         Fork::Boot => {
-            (plan.seed, plan.noise) = (seed, Vec::new());
+            (plan.id.seed, plan.exact.noise) = (seed, Vec::new());
             // A test starts only after the boot.
-            if let Some(boot) = &mut plan.boot
+            if let Some(boot) = &mut plan.exact.boot
                 && !plan.target.is_test()
             {
                 boot.seed = seed;
             }
-            if let Some(machine) = &mut plan.machine {
+            if let Some(machine) = &mut plan.exact.machine {
                 let preemption = machine.varies(Dimension::Preemption).then_some(seed);
                 let kept = *machine.clone();
                 **machine = Machine {
@@ -43,10 +43,12 @@ pub fn reschedule(mut plan: Plan, fork: Fork, seed: u64) -> Plan {
                 };
             }
         }
-        Fork::Start => plan.seed = seed,
+        Fork::Start => plan.id.seed = seed,
         Fork::At(at, keep) => {
-            plan.noise.retain(|noise| noise.at < at || (noise.at == at && noise.keep != keep));
-            plan.noise.push(Noise { at, seed, keep });
+            plan.exact
+                .noise
+                .retain(|noise| noise.at < at || (noise.at == at && noise.keep != keep));
+            plan.exact.noise.push(Noise { at, seed, keep });
         }
     }
     plan
@@ -60,36 +62,33 @@ pub fn seed(original: u64, name: &str) -> u64 {
 /// Another schedule from the boot on, and for odd numbers slightly other times of the faults. Neighbours fail about as
 /// often after an edit that fixes nothing. Stored rates depend on this random stream.
 pub fn neighbour(original: &Plan, number: u64) -> Plan {
-    let mut rng = Rng::stream(original.seed, &format!("neighbour {number}"));
+    let mut rng = Rng::stream(original.id.seed, &format!("neighbour {number}"));
     let mut plan = reschedule(original.clone(), Fork::Boot, rng.below(SEEDS));
     if number % 2 == 1 {
-        for fault in plan.faults.iter_mut().filter(|fault| fault.when == Moment::Anytime) {
-            let latest = plan.duration.saturating_sub(fault.lasts).max(fault.at);
+        for fault in plan.faults_mut().iter_mut().filter(|fault| fault.when == Moment::Anytime) {
+            let latest = original.schedule.duration.saturating_sub(fault.lasts).max(fault.at);
             fault.at =
                 (fault.at + rng.time(Nanos::ZERO..=JITTER * 2)).saturating_sub(JITTER).min(latest);
         }
-        plan.faults.sort_by_key(|fault| (fault.when != Moment::Startup, fault.at));
+        plan.faults_mut().sort_by_key(|fault| (fault.when != Moment::Startup, fault.at));
     }
     plan
 }
 
 /// Gives a trial the id of its run, under which it is reported if it has the run's verdict.
 pub(super) fn on_behalf_of(run: &Plan, name: &str, trial: Plan) -> Plan {
-    let lineage = Lineage { id: run.id(), strategy: name.to_owned(), parent: None };
-    Plan { lineage: Some(lineage), ..trial }
+    let lineage = Lineage { id: run.run_id(), strategy: name.to_owned(), parent: None };
+    trial.with_lineage(Some(lineage))
 }
 
 /// The plan without everything that begins at this time or later.
 pub(crate) fn until(plan: &Plan, duration: Nanos) -> Plan {
     // A user's script that exceeds its duration fails, and may take longer once the bug is fixed.
-    let limit = if plan.has_written_steps() { plan.duration } else { duration };
-    let mut plan = Plan { duration: limit, ..plan.clone() };
-    for client in &mut plan.clients {
+    let limit = if plan.has_written_steps() { plan.schedule.duration } else { duration };
+    let mut plan = plan.clone().with_duration(limit);
+    for client in &mut plan.load.clients {
         client.operations.retain(|operation| operation.at < duration);
     }
-    plan.faults.retain(|fault| fault.at < duration);
-    for fault in &mut plan.faults {
-        fault.lasts = fault.lasts.min(duration - fault.at);
-    }
+    plan.end_faults_at(duration);
     plan
 }

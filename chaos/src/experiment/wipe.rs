@@ -20,8 +20,8 @@ const TIME_TO_WRITE: Nanos = Nanos::from_secs(30);
 
 /// The control for the workload of this plan. None unless its clients store data in a server of the user's.
 pub fn plan(ordinary: &Plan) -> Option<Plan> {
-    let server = ordinary.target.server.as_ref().filter(|server| !server.client.is_none())?;
-    if ordinary.allowed_loss == Some(AllowedLoss::Messages) {
+    let server = ordinary.target.server().filter(|server| !server.client.is_none())?;
+    if ordinary.oracle.allowed_loss == Some(AllowedLoss::Messages) {
         return None;
     }
     // Owners release their locks, which leaves nothing to lose.
@@ -40,10 +40,10 @@ pub fn plan(ordinary: &Plan) -> Option<Plan> {
     for operation in &mut operations {
         (operation.at, operation.stays) = (Nanos::ZERO, false);
     }
-    let mut plan = Plan { allowed_loss: None, ..without_faults(ordinary) };
+    let mut plan = without_faults(ordinary).edited(|new| new.oracle.allowed_loss = None);
     if !chaos_node::is_transaction(write.f) {
-        plan.final_reads.retain(|key| operations.iter().any(|planned| planned.op.key == *key));
-        plan.baseline.keys.retain(|key| plan.final_reads.contains(key));
+        plan.load.final_reads.retain(|key| operations.iter().any(|planned| planned.op.key == *key));
+        plan.baseline.keys.retain(|key| plan.load.final_reads.contains(key));
     }
     let acts = [
         Act::Load { operations, to: Selection::default(), retry: false },
@@ -62,16 +62,16 @@ pub fn plan(ordinary: &Plan) -> Option<Plan> {
         },
         Act::Wait { time: Nanos::from_millis(10) },
     ];
-    plan.script = acts.map(|act| ScriptStep::new(0, act)).into();
-    (plan.clients, plan.duration) =
+    plan.set_script(acts.map(|act| ScriptStep::new(0, act)).into());
+    (plan.load.clients, plan.schedule.duration) =
         (vec![ClientPlan { operations: Vec::new() }], TIME_TO_WRITE * 2);
-    plan.recovery = plan.recovery.min(server.patience);
+    plan.oracle.recovery = plan.oracle.recovery.min(server.patience);
     plan.baseline.operations.clear();
-    (plan.baseline.ignores_roles, plan.baseline.awaits_convergence) = (true, false);
-    plan.checks.retain(|check| !is_about_nodes(*check));
-    plan.invariants.retain(|invariant| invariant.never_logged.is_none());
-    if plan.invariants.is_empty() {
-        plan.checks.retain(|check| *check != Property::INVARIANTS);
+    (plan.schedule.ignores_roles, plan.schedule.wait.awaits_convergence) = (true, false);
+    plan.oracle.checks.retain(|check| !is_about_nodes(*check));
+    plan.oracle.invariants.retain(|invariant| invariant.never_logged.is_none());
+    if plan.oracle.invariants.is_empty() {
+        plan.oracle.checks.retain(|check| *check != Property::INVARIANTS);
     }
     Some(plan)
 }
@@ -79,15 +79,16 @@ pub fn plan(ordinary: &Plan) -> Option<Plan> {
 /// Operations like those of a script: what its steps submit, and what its baseline tries.
 fn without_clients(plan: &Plan, api: &Profile) -> Vec<PlannedOperation> {
     let mut all = Vec::new();
-    for step in &plan.script {
+    for step in plan.script() {
         if let Act::Submit { operations, .. } = &step.act {
             all.extend_from_slice(operations);
         }
     }
     if all.is_empty()
-        && let Some(key) = plan.final_reads.first()
+        && let Some(key) = plan.load.final_reads.first()
     {
-        let (values, rng) = (&mut Values::new(plan.nodes, 1), &mut Rng::stream(plan.seed, "wipe"));
+        let (values, rng) =
+            (&mut Values::new(plan.nodes, 1), &mut Rng::stream(plan.id.seed, "wipe"));
         for known in plan.baseline.operations.iter().filter_map(|f| api.operation(f)) {
             let sample = |_| Op {
                 f: known.f.to_owned(),
@@ -122,8 +123,10 @@ pub async fn control(lab: Lab, plan: Plan) -> Option<Diagnostic> {
     let mut trial = lab.execute(Purpose::Control, plan.clone()).await?;
     // A start with an empty directory may take as long as the first one.
     let Phases { ready, recovered, .. } = trial.execution.phases;
-    if let (Some(boot), None) = (ready.filter(|boot| *boot > plan.recovery), recovered) {
-        trial = lab.execute(Purpose::Control, Plan { recovery: boot * 2, ..plan }).await?;
+    if let (Some(boot), None) = (ready.filter(|boot| *boot > plan.oracle.recovery), recovered) {
+        trial = lab
+            .execute(Purpose::Control, plan.edited(|new| new.oracle.recovery = boot * 2))
+            .await?;
     }
     conclusion(&trial)
 }

@@ -54,7 +54,8 @@ impl Witness {
             return named;
         }
         // Other keys, such as the ids that a server issues, differ from run to run.
-        let planned: BTreeSet<_> = case.plan.final_reads.iter().map(ToString::to_string).collect();
+        let planned: BTreeSet<_> =
+            case.plan.load.final_reads.iter().map(ToString::to_string).collect();
         let named =
             case.execution.history.iter().filter(|event| violation.events.contains(&event.index));
         let planned = named.filter(|event| {

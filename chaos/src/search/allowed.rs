@@ -31,7 +31,7 @@ pub(super) fn of_any_target(workload: &Workload) -> Vec<Allowed> {
 }
 
 pub(super) fn exposes(workload: &Workload, node: NodeId, kind: &str) -> bool {
-    workload.target.server.as_ref().is_none_or(|server| server.exposes(node, kind))
+    workload.target.server().is_none_or(|server| server.exposes(node, kind))
 }
 
 impl Allowed {

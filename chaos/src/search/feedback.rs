@@ -28,7 +28,7 @@ const MOST: usize = 200;
 /// before its crash.
 pub fn feedback(plan: &Plan, execution: &Recorded) -> Vec<Sighting> {
     let ready = execution.phases.ready.unwrap_or_default();
-    let from = match plan.lineage.as_ref().and_then(|it| it.parent) {
+    let from = match plan.id.lineage.as_ref().and_then(|it| it.parent) {
         None => Some(ready),
         Some(_) => before_drill(execution).last().and_then(|own| own.applied),
     };
@@ -45,13 +45,13 @@ pub fn feedback(plan: &Plan, execution: &Recorded) -> Vec<Sighting> {
     let crash = execution.trace.iter().find(|traced| {
         matches!(&traced.observation, Observation::Note { topic, text } if topic == EPISODE && text == CLOSING_CRASH)
     });
-    let until = crash.map_or(plan.duration, |traced| traced.time.saturating_sub(ready));
+    let until = crash.map_or(plan.schedule.duration, |traced| traced.time.saturating_sub(ready));
     let mut all: BTreeMap<_, Vec<Sighting>> = BTreeMap::new();
     let sightings = MachineLog::of(execution).points.into_iter().chain(assertions);
     for it in sightings.filter(|it| from < it.at && it.at < until) {
         all.entry((it.node, it.feature.clone())).or_default().push(it);
     }
-    let mut rng = Rng::stream(plan.id(), "feedback");
+    let mut rng = Rng::stream(plan.run_id(), "feedback");
     let one = |same: Vec<Sighting>| {
         let any = rng.pick(&same)?.clone();
         Some(Sighting { count: same.last()?.count, ..any })
@@ -111,14 +111,14 @@ impl Progress {
         let is_ambiguous = self.entries.len() > 1
             && execution.script == Some(ScriptEnd::Passed)
             && seen.is_none_or(|seen| Some(seen) > execution.phases.healed);
-        match plan.lineage.as_ref().map(|lineage| &*lineage.strategy) {
+        match plan.id.lineage.as_ref().map(|lineage| &*lineage.strategy) {
             Some(LIST | SWEEP) if !is_ambiguous => {
                 self.failed_in = self.entries.iter().take(self.episodes.len()).next_back().cloned();
             }
-            Some(SWEEP) if seen.is_some() && plan.boot.is_some() => self.episodes.clear(),
+            Some(SWEEP) if seen.is_some() && plan.exact.boot.is_some() => self.episodes.clear(),
             _ => {}
         }
-        let is_write = |f: &str| plan.write.as_deref() == Some(f) || padding::stores_value(f);
+        let is_write = |f: &str| plan.load.write.as_deref() == Some(f) || padding::stores_value(f);
         let writes = execution.history.iter().filter(|event| is_write(&event.f));
         self.writes = writes.filter(|event| event.kind == EventType::Ok).count() as u64;
         let outages = before_drill(execution).iter().filter_map(|fault| {
@@ -153,9 +153,9 @@ impl Progress {
 }
 
 fn episodes(plan: &Plan, execution: &Recorded, seen: Option<Nanos>) -> Vec<bool> {
-    if plan.script.is_empty() {
+    if plan.script().is_empty() {
         // The last fault of a child is its own. A seed has no fault that it must inject.
-        let last = before_drill(execution).last().filter(|_| plan.lineage.is_some());
+        let last = before_drill(execution).last().filter(|_| plan.id.lineage.is_some());
         return vec![last.is_none_or(|record| record.applied.is_some())];
     }
     let begun = episodes_begun(execution, seen);
@@ -163,7 +163,7 @@ fn episodes(plan: &Plan, execution: &Recorded, seen: Option<Nanos>) -> Vec<bool>
     let mut records = before_drill(execution).iter();
     let mut episodes = Vec::new();
     for steps in
-        plan.script.chunk_by(|_, next| !matches!(next.act, Act::Episode { .. })).take(begun)
+        plan.script().chunk_by(|_, next| !matches!(next.act, Act::Episode { .. })).take(begun)
     {
         let count = steps.iter().filter(|step| matches!(step.act, Act::Inject { .. })).count();
         let own: Vec<_> = records.by_ref().take(count).collect();
@@ -190,9 +190,9 @@ pub(super) fn estimate(state: &State, plan: Option<&Plan>) -> u64 {
     let time = match plan {
         _ if state.world == WorldKind::Sim => Nanos::ZERO,
         None => state.workload.duration,
-        Some(plan) if plan.script.is_empty() => plan.duration,
+        Some(plan) if plan.script().is_empty() => plan.schedule.duration,
         Some(plan) => {
-            let times = plan.script.iter().map(|step| match &step.act {
+            let times = plan.script().iter().map(|step| match &step.act {
                 Act::Wait { time } if !step.scaled => *time,
                 Act::Inject { .. } => reaction / 2,
                 act => Nanos::from_millis(act.operations().len() as u64),

@@ -19,7 +19,7 @@ fn first(causes: &[Cause]) -> Option<&'static str> {
 }
 
 fn has_suite(workload: &Workload) -> Cause {
-    (workload.target.server.as_ref().is_some_and(|server| server.tests.is_some()), "`tests`")
+    (workload.target.server().is_some_and(|server| server.tests.is_some()), "`tests`")
 }
 
 fn checks_rates(workload: &Workload) -> Cause {
@@ -28,7 +28,7 @@ fn checks_rates(workload: &Workload) -> Cause {
 
 /// `availability` promises responses in time only under the load that the workload describes.
 fn promises_latency(workload: &Workload) -> Cause {
-    (workload.checks.contains(&Property::AVAILABILITY), "checking `availability`")
+    (workload.oracle.checks.contains(&Property::AVAILABILITY), "checking `availability`")
 }
 
 fn is_inexact(world: WorldKind) -> Cause {
@@ -38,7 +38,7 @@ fn is_inexact(world: WorldKind) -> Cause {
 /// Why faults cannot wait for the system.
 pub(super) fn of_scripts(workload: &Workload) -> Option<&'static str> {
     first(&[
-        (!workload.has_default_duration, "`duration`"),
+        (!workload.is_default.duration, "`duration`"),
         (workload.calm > Nanos::ZERO, "`calm`"),
         checks_rates(workload),
         has_suite(workload),
@@ -55,7 +55,7 @@ pub(super) fn of_episodes(workload: &Workload) -> Option<&'static str> {
 /// Why no outage lasts for minutes. Test commands would run all the time.
 pub(super) fn of_minutes(workload: &Workload, world: WorldKind) -> Option<&'static str> {
     first(&[
-        (!workload.has_default_duration, "`duration`"),
+        (!workload.is_default.duration, "`duration`"),
         checks_rates(workload),
         has_suite(workload),
         (!workload.templates.is_empty(), "a test template"),
@@ -65,20 +65,24 @@ pub(super) fn of_minutes(workload: &Workload, world: WorldKind) -> Option<&'stat
 
 pub(super) fn of_load(workload: &Workload, load: Load) -> Option<&'static str> {
     of_episodes(workload).or(first(&[
-        (!workload.has_default_rate, "`rate`"),
-        (load == Load::Saturated && !workload.has_default_clients, "`clients`"),
+        (!workload.is_default.rate, "`rate`"),
+        (load == Load::Saturated && !workload.is_default.clients, "`clients`"),
         promises_latency(workload),
     ]))
 }
 
 pub(super) fn of_data(workload: &Workload, world: WorldKind, data: Data) -> Option<&'static str> {
     // The user's own rules may depend on what is stored.
-    let invariants =
-        (workload.invariants.iter().any(|invariant| invariant.check.is_some()), "`invariants`");
+    let invariants = (
+        workload.oracle.invariants.iter().any(|invariant| invariant.check.is_some()),
+        "`invariants`",
+    );
     of_episodes(workload).or(match data {
         Data::Tiny => None,
         // Only a baseline with writes shows that such a system keeps or delivers anything.
-        Data::Empty => first(&[(workload.allowed_loss.is_some(), "`may_lose` or `at_most_once`")]),
+        Data::Empty => {
+            first(&[(workload.oracle.allowed_loss.is_some(), "`may_lose` or `at_most_once`")])
+        }
         Data::Aged(_) => of_load(workload, Load::Idle).or(of_minutes(workload, world)),
         Data::Long => first(&[
             (workload.padded_write().is_none(), "the kind of operations"),
@@ -88,14 +92,14 @@ pub(super) fn of_data(workload: &Workload, world: WorldKind, data: Data) -> Opti
             is_inexact(world),
         ]),
         Data::Writes(_) | Data::Megabytes(_) => first(&[
-            (!workload.has_default_rate, "`rate`"),
-            (!workload.has_default_keys, "`keys`"),
+            (!workload.is_default.rate, "`rate`"),
+            (!workload.is_default.keys, "`keys`"),
             (
-                workload.hot_keys.is_some() && workload.checks.contains(&Property::EVENTUAL),
+                workload.hot_keys.is_some() && workload.oracle.checks.contains(&Property::EVENTUAL),
                 "`hot_keys` (a default of `consistency: eventual`)",
             ),
             (workload.hot_keys.is_some(), "`hot_keys`"),
-            (!workload.refusals.is_empty(), "`refusals`"),
+            (!workload.oracle.refusals.is_empty(), "`refusals`"),
             invariants,
             (workload.cold_write().is_none(), "the kind of operations"),
             promises_latency(workload),

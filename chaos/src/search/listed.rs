@@ -114,7 +114,7 @@ pub(super) fn are_all(State { workload, faults, .. }: &State) -> bool {
 }
 
 pub(super) fn role_of(workload: &Workload, node: NodeId) -> NodeId {
-    let replica = workload.target.server.as_ref().map_or(node.0, |server| server.replica_of(node));
+    let replica = workload.target.server().map_or(node.0, |server| server.replica_of(node));
     NodeId(node.0 + 1 - replica)
 }
 
@@ -129,7 +129,7 @@ pub(super) fn nodes_by_role(workload: &Workload) -> Vec<Vec<NodeId>> {
 
 /// Such as ` of db`, if the workload has roles.
 pub(super) fn of_role(Workload { target, .. }: &Workload, node: NodeId) -> String {
-    match target.server.as_ref().and_then(|server| server.role_of(node)) {
+    match target.server().and_then(|server| server.role_of(node)) {
         Some(role) if target.has_roles() => format!(" of {}", role.name),
         _ => String::new(),
     }

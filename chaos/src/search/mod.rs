@@ -211,10 +211,10 @@ impl Search {
             self.running.insert(index, Running { charge, tries, data, skipped_probes });
         }
         let lineage = Some(Lineage { id: seed, strategy: strategy.to_owned(), parent });
-        let mut plan = Plan { lineage, ..plan? };
+        let mut plan = plan?.with_lineage(lineage);
         plan.skip_long_window();
         if !may_repeat && self.probed.iter().any(|probe| matches!(probe, Probe::Wait(_))) {
-            plan.baseline.shorten_wait(SHORT_WAIT.max(self.slowest_recovery * 2));
+            plan.schedule.wait.shorten(SHORT_WAIT.max(self.slowest_recovery * 2));
         }
         (index > 0).then_some(plan)
     }
@@ -281,7 +281,7 @@ impl Search {
         let State { workload, ledger, value_size, .. } = &mut self.state;
         *value_size = value_size.or(progress.value_size);
         ledger.excluded.extend(progress.value_size.and_then(limits::of_values));
-        if workload.has_default_rate && self.folded == 0 {
+        if workload.is_default.rate && self.folded == 0 {
             // At half its capacity, a system also catches up after an outage.
             workload.every = workload.every.max(progress.backlog_pace.unwrap_or_default() * 2);
             workload.choices.every = vec![workload.every];

@@ -78,12 +78,13 @@ impl PointSearch for NewPoints {
 
     fn propose(&mut self) -> Option<Plan> {
         while self.search.state.ledger.runs(Status::Pending) > 0 {
-            let seed = vary::seed(self.counterexample.seed, &format!("new points {}", self.index));
+            let seed =
+                vary::seed(self.counterexample.id.seed, &format!("new points {}", self.index));
             let slot = Slot { index: self.index, seed };
             self.index += 1;
             if let Some(plan) = self.search.propose(slot) {
                 let mut plan = plan.with_boot(Boot::of(&self.counterexample).seed);
-                if let Some(boot) = &mut plan.boot {
+                if let Some(boot) = &mut plan.exact.boot {
                     boot.disks = boot.disks.max(self.search.disks());
                 }
                 let start = Machine::of(&self.counterexample).ordinary_start;

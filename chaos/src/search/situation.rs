@@ -247,7 +247,7 @@ fn timetable(state: &State, episode: &Episode, seed: u64) -> Plan {
         faults.push((restart.form().clone(), restart.lasts));
     }
     // Whatever their rate, clients slow down in an outage of minutes.
-    workload.has_default_rate |= episode.lasts > listed.lasts * 2 + Nanos::from_secs(1);
+    workload.is_default.rate |= episode.lasts > listed.lasts * 2 + Nanos::from_secs(1);
     let quarter = workload.duration.saturating_sub(workload.calm) / 4;
     let (at, when) = match moment {
         // A cluster forms within milliseconds or seconds, so each order of magnitude is equally likely.
@@ -257,7 +257,7 @@ fn timetable(state: &State, episode: &Episode, seed: u64) -> Plan {
         Moment::FirstBoot => (Nanos::ZERO, plan::Moment::Startup),
         _ => (rng.time(quarter / 2..=quarter), plan::Moment::Anytime),
     };
-    if workload.has_default_duration && moment != Moment::FirstBoot {
+    if workload.is_default.duration && moment != Moment::FirstBoot {
         let needed = at + episode.lasts + quarter + workload.calm;
         workload.duration = needed.min(workload.every * MOST_OPERATIONS);
     }

@@ -80,7 +80,7 @@ impl<'a> Campaign<'a> {
         let slot = slot(self.runs.len());
         let plan =
             self.search.propose(slot).unwrap_or_else(|| draw::plan(&self.workload, slot.seed));
-        assert_eq!((plan.id(), plan.check(&crate::test_targets())), (slot.seed, Ok(())));
+        assert_eq!((plan.run_id(), plan.check(&crate::test_targets())), (slot.seed, Ok(())));
         let (mut progress, skipped_probes) = self.search.task(slot).unwrap_or_default();
         progress.episodes = vec![true; progress.entries.len().max(1)];
         progress.value_size =
@@ -152,7 +152,7 @@ fn tried(runs: &[Run]) -> Vec<&str> {
 fn the_order_of_completion_and_the_point_of_resumption_change_no_plan() {
     for case in 0..12 {
         let edit = &|plan: &Plan, progress: &mut Progress| {
-            let mut rng = Rng::stream(plan.id(), &format!("case {case}"));
+            let mut rng = Rng::stream(plan.run_id(), &format!("case {case}"));
             progress.spent.cost *= rng.within(1..=9);
             match rng.below(10) {
                 0 => progress.episodes.clear(),
@@ -188,11 +188,11 @@ fn the_order_of_completion_and_the_point_of_resumption_change_no_plan() {
 fn a_generator_with_expensive_runs_gets_fewer() {
     let seeds = |factor: u64| {
         let edit = &|plan: &Plan, progress: &mut Progress| {
-            progress.spent.cost = if plan.lineage.is_none() { 1000 * factor } else { 1000 };
+            progress.spent.cost = if plan.id.lineage.is_none() { 1000 * factor } else { 1000 };
         };
         let campaign = Campaign::new("nodes: 1\nkeys: 2", Exact, Scope::WHOLE);
         let (runs, _) = Campaign { edit, ..campaign }.run(100);
-        runs.iter().filter(|run| run.plan.lineage.is_none()).count()
+        runs.iter().filter(|run| run.plan.id.lineage.is_none()).count()
     };
     assert!(seeds(1) >= 3 * seeds(4) && seeds(4) > 1);
 }
@@ -201,7 +201,7 @@ fn a_generator_with_expensive_runs_gets_fewer() {
 fn single_conditions_precede_pairs_and_each_fault_meets_each_condition() {
     let (runs, diagnostics) = Campaign::new("nodes: 1", Exact, AUTO).complete();
     let listed = runs.iter().filter(|run| run.is_of("situations"));
-    assert!(listed.is_sorted_by_key(|run| run.plan.lineage.as_ref().unwrap().strategy != SWEEP));
+    assert!(listed.is_sorted_by_key(|run| run.plan.id.lineage.as_ref().unwrap().strategy != SWEEP));
     let names = tried(&runs);
     for condition in [
         "during a restart",
@@ -223,7 +223,7 @@ fn single_conditions_precede_pairs_and_each_fault_meets_each_condition() {
     assert!(
         matches!(diagnostics[0], Diagnostic::SituationsTried { tried, total, .. } if tried == total)
     );
-    assert_eq!(runs.iter().map(|run| run.plan.max_value_size).max(), Some(1_000_000));
+    assert_eq!(runs.iter().map(|run| run.plan.load.max_value_size).max(), Some(1_000_000));
 }
 
 #[test]
@@ -231,11 +231,12 @@ fn short_values_fill_a_block_and_a_weak_promise_gets_no_restart_before_the_first
     let edit =
         &|_: &Plan, progress: &mut Progress| progress.value_size = progress.value_size.and(Some(0));
     let mut campaign = Campaign { edit, ..Campaign::new("nodes: 1", Exact, AUTO) };
-    campaign.workload.allowed_loss = Some(crate::plan::AllowedLoss::Recent(Nanos::from_secs(1)));
+    campaign.workload.oracle.allowed_loss =
+        Some(crate::plan::AllowedLoss::Recent(Nanos::from_secs(1)));
     campaign.search = Search::new(&campaign.workload, Exact, AUTO);
     let (runs, _) = campaign.complete();
     assert!(tried(&runs).contains(&"full disk with 800 writes"));
-    assert!(runs.iter().all(|run| !run.plan.baseline.starts_empty));
+    assert!(runs.iter().all(|run| !run.plan.schedule.start.is_empty));
 }
 
 #[test]
@@ -269,7 +270,7 @@ fn each_replica_is_a_victim_and_one_that_is_far_behind_catches_up() {
     let ends = operations.iter().filter_map(|write| write.ok());
     assert!(ends.filter(|end| absence.contains(&end.time.0)).count() >= 790);
     let crash_loop = &runs.iter().find(|run| run.is_of("crash loops")).unwrap().plan;
-    assert!(serde_json::to_string(&crash_loop.script).unwrap().contains("rename:a@1"));
+    assert!(serde_json::to_string(crash_loop.script()).unwrap().contains("rename:a@1"));
     assert!(runs.iter().any(|run| run.plan.has_startup_faults()));
 }
 
@@ -303,7 +304,7 @@ fn after_a_finding_the_search_prefers_what_that_does_not_explain() {
 #[test]
 fn a_backlog_lowers_only_the_default_rate_and_probes_keep_to_their_share() {
     let edit = &|plan: &Plan, progress: &mut Progress| {
-        if plan.id() == slot(0).seed {
+        if plan.run_id() == slot(0).seed {
             progress.backlog_pace = Some(Nanos::from_millis(200));
             (progress.spent.probes, progress.spent.probe_cost) = (vec![Probe::Throughput], 500);
         }
@@ -331,7 +332,10 @@ fn stated_keys_hold_and_rule_out_only_their_own_entries() {
     let keys = "nodes: 1\nclients: 2\nkeys: 1\nmax_value_size: 0B\nfaults: [pause: {}]";
     let (runs, diagnostics) = Campaign::new(keys, Exact, AUTO).complete();
     for Run { plan, .. } in &runs {
-        assert_eq!((plan.clients.len(), plan.final_reads.len(), plan.max_value_size), (2, 1, 0));
+        assert_eq!(
+            (plan.load.clients.len(), plan.load.final_reads.len(), plan.load.max_value_size),
+            (2, 1, 0)
+        );
         assert!(plan.all_faults().all(|fault| fault.kind() == "pause"));
     }
     let limits = diagnostics.last().unwrap().to_string();
@@ -339,7 +343,7 @@ fn stated_keys_hold_and_rule_out_only_their_own_entries() {
         assert!(limits.contains(key), "{limits}");
     }
     let (runs, _) = Campaign::new("nodes: 1\nduration: 2500ms", Exact, AUTO).complete();
-    assert!(runs.iter().all(|run| run.plan.script.is_empty()));
+    assert!(runs.iter().all(|run| run.plan.script().is_empty()));
     assert!(
         tried(&runs).contains(&"pause") && tried(&runs).iter().any(|name| name.contains("between"))
     );
@@ -356,7 +360,7 @@ fn shards_divide_the_sweep() {
         let scope = Scope { shard, shards: 3, ..AUTO };
         let (mut runs, _) = Campaign::new("nodes: 2\nduration: 1s", Processes, scope).complete();
         runs.retain(|run| {
-            run.plan.lineage.as_ref().is_some_and(|lineage| lineage.strategy == SWEEP)
+            run.plan.id.lineage.as_ref().is_some_and(|lineage| lineage.strategy == SWEEP)
         });
         names.extend(runs.into_iter().flat_map(|run| run.progress.entries));
     }
@@ -369,10 +373,10 @@ fn a_child_repeats_its_parent_and_begins_with_the_rare_point() {
     let runs = first("nodes: 3\nduration: 2s", 40);
     let mut points = Vec::new();
     for Run { plan: child, .. } in runs.iter().filter(|run| run.is_of("I/O points")) {
-        let parent = &runs[child.lineage.as_ref().unwrap().parent.unwrap() as usize - 100].plan;
+        let parent = &runs[child.id.lineage.as_ref().unwrap().parent.unwrap() as usize - 100].plan;
         let past = |plan: &Plan| plan.split().1.before(Nanos::from_millis(340));
-        assert_eq!((child.seed, past(child)), (parent.seed, past(parent)));
-        let last = child.faults.iter().rfind(|fault| matches!(fault.when, Moment::Point { .. }));
+        assert_eq!((child.id.seed, past(child)), (parent.id.seed, past(parent)));
+        let last = child.faults().iter().rfind(|fault| matches!(fault.when, Moment::Point { .. }));
         points.push(serde_json::to_string(last.unwrap()).unwrap());
     }
     assert!(points.len() > 5 && points[0].contains("rename:a>rename:a@3"), "{points:?}");
@@ -381,7 +385,7 @@ fn a_child_repeats_its_parent_and_begins_with_the_rare_point() {
 #[test]
 fn generators_stay_within_the_faults_of_the_workload() {
     for keys in ["swarm: false", "faults: []", "faults: [kill: { when: election }]"] {
-        assert!(first(keys, 20).iter().all(|run| run.plan.lineage.is_none()), "{keys}");
+        assert!(first(keys, 20).iter().all(|run| run.plan.id.lineage.is_none()), "{keys}");
     }
     assert_eq!(sweep_length(&workload("faults: [kill: { lasts: 10ms }]"), Exact), 0);
     for Run { plan, .. } in first("faults: [kill: { victims: [n1] }]", 60) {
@@ -389,7 +393,7 @@ fn generators_stay_within_the_faults_of_the_workload() {
             assert_eq!(serde_json::to_string(fault).unwrap(), r#"{"kill":{"victims":"n1"}}"#);
         }
         assert!(
-            plan.script
+            plan.script()
                 .iter()
                 .all(|step| step.act.fault_kind().is_none() || step.act.selection().is_none())
         );
@@ -405,7 +409,7 @@ fn the_kinds_of_fault_that_are_announced_are_those_that_are_injected() {
         for Run { plan, .. } in Campaign::new(keys, world, Scope::WHOLE).run(300).0 {
             injected.extend(plan.all_faults().map(|fault| fault.kind().to_owned()));
             injected.extend(
-                plan.script.iter().filter_map(|step| step.act.fault_kind().map(str::to_owned)),
+                plan.script().iter().filter_map(|step| step.act.fault_kind().map(str::to_owned)),
             );
         }
         let mut announced = workload(keys).fault_names();
@@ -419,7 +423,7 @@ fn an_accepted_finding_does_not_override_swarm_false() {
     let leaves_faults_out = |swarm| {
         let keys = format!("swarm: {swarm}\naccept: {{ linearizable/lost-write@restart: known }}");
         let (runs, _) = Campaign::new(&keys, WorldKind::Sim, Scope::WHOLE).run(40);
-        runs.iter().any(|run| run.plan.lineage.is_some())
+        runs.iter().any(|run| run.plan.id.lineage.is_some())
     };
     assert_eq!([true, false].map(leaves_faults_out), [true, false]);
 }
@@ -496,7 +500,7 @@ fn one_node_is_alone_in_the_first_boot_and_after_an_outage_of_all() {
         ("long kill while one node restarts alone", Moment::Anytime),
     ] {
         let plan = &runs.iter().find(|run| run.tried() == [name]).unwrap().plan;
-        let long = plan.faults.iter().filter(|fault| fault.lasts > Nanos::from_secs(5));
+        let long = plan.faults().iter().filter(|fault| fault.lasts > Nanos::from_secs(5));
         assert_eq!(Vec::from_iter(long.map(|fault| &fault.when)), [&when; 2], "{name}");
     }
 }
@@ -505,18 +509,18 @@ fn one_node_is_alone_in_the_first_boot_and_after_an_outage_of_all() {
 fn after_a_wait_in_vain_most_runs_wait_twice_as_long_as_the_slowest_recovery() {
     let edit = &|plan: &Plan, progress: &mut Progress| {
         progress.recovery = Nanos::from_secs(20);
-        if plan.id() == slot(2).seed {
+        if plan.run_id() == slot(2).seed {
             let id = "recovery/did-not-serve@restart".parse().unwrap();
             (progress.spent.probes, progress.spent.probe_cost) = (vec![Probe::Wait(id)], 500);
         }
     };
     let mut campaign = Campaign { edit, ..Campaign::new("nodes: 1\nkeys: 2", Exact, Scope::WHOLE) };
     campaign.workload.overtime = Some(Overtime { limit: Overtime::LIMIT, has_deadline: false });
-    campaign.workload.checks.push(crate::plan::Property::RECOVERY);
+    campaign.workload.oracle.checks.push(crate::plan::Property::RECOVERY);
     campaign.search = Search::new(&campaign.workload, Exact, Scope::WHOLE);
     let (mut runs, _) = campaign.run(60);
-    runs.retain(|run| run.plan.lineage.is_some());
-    let limits = runs.iter().map(|run| run.plan.baseline.overtime.unwrap().limit);
+    runs.retain(|run| run.plan.id.lineage.is_some());
+    let limits = runs.iter().map(|run| run.plan.schedule.wait.overtime.unwrap().limit);
     let mut limits = Vec::from_iter(limits);
     limits.dedup();
     assert_eq!(limits, [Overtime::LIMIT, Nanos::from_secs(40), Overtime::LIMIT]);
@@ -530,7 +534,7 @@ fn outages_kill_several_nodes_only_if_the_workload_may_kill_all() {
             first(&format!("nodes: 3\nfaults: [kill: {{ victims: [{victims}] }}, pause: {{}}]"), 80)
         {
             let mut dead = BTreeSet::new();
-            for step in run.plan.script.iter().filter(|_| run.is_of("outages")) {
+            for step in run.plan.script().iter().filter(|_| run.is_of("outages")) {
                 match &step.act {
                     Act::Inject { fault, name: Some(name), .. } if fault.kills() => {
                         dead.insert(name)
@@ -552,11 +556,11 @@ fn a_stated_deadline_limits_the_wait_for_service_between_situations() {
         workload.overtime = Some(Overtime { limit: Overtime::LIMIT, has_deadline });
         let mut campaign = Campaign::new("nodes: 1", Exact, AUTO);
         campaign.search = Search::new(&workload, Exact, AUTO);
-        let deadline = workload.settle + workload.recovery;
+        let deadline = workload.oracle.settle + workload.oracle.recovery;
         campaign.workload = workload;
         let (runs, _) = campaign.run(12);
         let steps =
-            runs.iter().filter(|run| run.is_of("situations")).flat_map(|run| &run.plan.script);
+            runs.iter().filter(|run| run.is_of("situations")).flat_map(|run| run.plan.script());
         let waits = steps.filter_map(|step| match step.act {
             Act::Await { within, optional: false, .. } => Some(within),
             _ => None,
@@ -591,7 +595,7 @@ fn a_rare_point_is_awaited_during_each_action_that_has_reached_it() {
     for (action, kind) in [("`compact`", "command"), ("`transfer`", "command"), ("wipe", "wipe")] {
         let is_during = |name: &String| name.contains(&format!(" during {action}"));
         let run = runs.iter().find(|run| run.tried().iter().any(is_during)).unwrap();
-        let steps = Vec::from_iter(run.plan.script.iter().map(|step| &step.act));
+        let steps = Vec::from_iter(run.plan.script().iter().map(|step| &step.act));
         let is_watched = |pair: &[&Act]| matches!(pair, [Act::Inject { fault, .. }, _, Act::Watch { .. }] if fault.kind() == kind);
         assert!(steps.windows(3).any(is_watched), "{action}");
     }

@@ -17,9 +17,9 @@ impl Failed {
     /// When the violation was visible, in the plan's time.
     pub(super) fn seen(&self, plan: &Plan) -> Nanos {
         let ready = self.execution.phases.ready.unwrap_or_default();
-        self.evidence
-            .time
-            .map_or(plan.duration, |time| time.saturating_sub(ready).min(plan.duration))
+        self.evidence.time.map_or(plan.schedule.duration, |time| {
+            time.saturating_sub(ready).min(plan.schedule.duration)
+        })
     }
 }
 
@@ -37,7 +37,7 @@ pub(super) fn happened<'a>(
     timeline: &Timeline<'a>,
 ) -> Vec<Happened<'a>> {
     let mut clients: Vec<_> =
-        plan.clients.iter().map(|it| it.operations.iter().peekable()).collect();
+        plan.load.clients.iter().map(|it| it.operations.iter().peekable()).collect();
     let ready = execution.phases.ready.unwrap_or_default();
     let find = |operation: &Operation<'a>| {
         let call = operation.call;

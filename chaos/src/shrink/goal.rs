@@ -64,7 +64,7 @@ impl Goal {
         if !matches!(&self.signature, Signature::Symptom { id, .. } if id.is_ambiguous()) {
             return None;
         }
-        let plan = Plan { checks: vec![self.signature.property()?], ..plan.clone() };
+        let plan = plan.clone().with_checks(vec![self.signature.property()?]);
         let case = Case::check(plan, execution.clone(), &BTreeSet::new(), budget);
         case.find(&self.signature).filter(|failure| !failure.id.is_ambiguous()).cloned()
     }
@@ -117,7 +117,7 @@ impl Goal {
         budget: &Budget<'_>,
     ) -> Option<Evidence> {
         let property = self.signature.property().filter(|_| self.is_logged(execution))?;
-        let judged = Plan { checks: vec![property], ..plan.clone() };
+        let judged = plan.clone().with_checks(vec![property]);
         let outcomes = check(&judged, execution, budget);
         let violation = |signature: &Signature| signature.violation(&judged, execution, &outcomes);
         let evidence = self.signatures(plan).find_map(violation)?.evidence;
@@ -158,7 +158,7 @@ mod tests {
             let stale = Signature::Symptom { id: id("linearizable/stale-read"), needs_proof };
             let goal = Goal::showing(stale).or_sibling(&[id(accepted)].into());
             assert!(goal.find(&case).is_none(), "only a script may");
-            case.plan.script = vec![ScriptStep::new(0, Act::Heal)];
+            case.plan.set_script(vec![ScriptStep::new(0, Act::Heal)]);
             assert_eq!(
                 goal.find(&case).is_some(),
                 expected,
@@ -188,7 +188,7 @@ mod tests {
         };
         let (mut plan, targets, stop) = (plan(1), &crate::test_targets(), &|| false);
         let server = r#"{ "api": "kv", "patience": 1, "test": { "run": "./test" } }"#;
-        plan.target.server = serde_json::from_str(server).unwrap();
+        plan.target.system = crate::plan::System::Server(serde_json::from_str(server).unwrap());
         for (original, candidate, expected) in [
             ("a_test.go:7: got 1", "a_test.go:7: got nothing", true),
             ("a_test.go:7: got 1", "a_test.go:9: got 1", false),

@@ -167,7 +167,7 @@ pub fn have_same_words(one: &str, other: &str) -> bool {
 
 /// The plan without what is only known of exactly this plan.
 fn changeable(mut plan: Plan) -> Plan {
-    if let Some(machine) = &mut plan.machine {
+    if let Some(machine) = &mut plan.exact.machine {
         (machine.loops, machine.minimal) = (None, false);
     }
     plan

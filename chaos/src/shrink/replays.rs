@@ -31,11 +31,15 @@ pub fn another_seed(
     let stop = || deadline.is_over();
     let mut plan = changeable(world.complete(plan.clone()));
     // Another seed has other events.
-    plan.machine.iter_mut().for_each(|machine| machine.events = None);
+    plan.exact.machine.iter_mut().for_each(|machine| machine.events = None);
     let reseeded = |index: usize| {
-        let seed = reseeded(plan.seed, 0, index - index % SEEDS_OF_BOOT);
-        let boot = plan.boot.clone().map(|boot| Boot { seed, ..boot });
-        reschedule(Plan { boot, ..plan.clone() }, Fork::Start, reseeded(plan.seed, 0, index))
+        let seed = reseeded(plan.id.seed, 0, index - index % SEEDS_OF_BOOT);
+        let boot = plan.exact.boot.clone().map(|boot| Boot { seed, ..boot });
+        reschedule(
+            plan.clone().edited(|new| new.exact.boot = boot),
+            Fork::Start,
+            reseeded(plan.id.seed, 0, index),
+        )
     };
     let fails = |plan: &Plan, execution: &Recorded| goal.evidence(plan, execution, &stop);
     let found = Trials { world, targets, stop: &stop }.first(MOST_SEEDS, &reseeded, &fails)?;

@@ -179,7 +179,7 @@ impl<'a> Shrinker<'a> {
             (plan, 0) => Some(plan),
             (plan, attempt) if schedules(&plan) > 1 => Some(other_boot(&plan, attempt)),
             (plan, attempt) => {
-                let seed = reseeded(plan.seed, turn, attempt);
+                let seed = reseeded(plan.id.seed, turn, attempt);
                 Some(reschedule(plan, Fork::Start, seed))
             }
         };
@@ -264,7 +264,7 @@ impl<'a> Shrinker<'a> {
         let Oracle { world, targets, judge, overtime, .. } = self.oracle;
         let (is_out_of_time, plan) = (!minimal && self.stop()(), self.plan);
         if self.counts.gains > 0
-            && plan.baseline.overtime.is_some_and(|whole| whole.limit > overtime)
+            && plan.schedule.wait.overtime.is_some_and(|whole| whole.limit > overtime)
         {
             // Even after an interruption, which would otherwise lose the whole search.
             let trials = Trials { world, targets, stop: &|| false };
@@ -301,13 +301,12 @@ impl Shrinker<'_> {
     }
 
     /// Removes all items of a list that are not needed.
-    pub fn thin<T: Clone + Sync>(&mut self, list: fn(&mut Plan) -> &mut Vec<T>) {
-        let items = list(&mut self.plan).clone();
-        self.thin_parts(items, &|plan, kept| {
-            let mut plan = plan.clone();
-            *list(&mut plan) = kept;
-            plan
-        });
+    pub fn thin<T: Clone + Sync>(
+        &mut self,
+        list: fn(&Plan) -> &[T],
+        with: fn(Plan, Vec<T>) -> Plan,
+    ) {
+        self.thin_parts(list(&self.plan).to_vec(), &|plan, kept| with(plan.clone(), kept));
     }
 
     /// Returns the parts that are needed. `assemble` gives a plan just these parts.
@@ -353,6 +352,7 @@ fn other_boot(plan: &Plan, number: usize) -> Plan {
 
 /// Equal for plans whose executions are equal in a deterministic world.
 fn identity(plan: &Plan) -> String {
-    let machine = plan.machine.as_deref().map(|own| Machine { narrowed: false, ..own.clone() });
-    format!("{} {:?} {machine:?}", plan.fingerprint(), plan.boot)
+    let machine =
+        plan.exact.machine.as_deref().map(|own| Machine { narrowed: false, ..own.clone() });
+    format!("{} {:?} {machine:?}", plan.fingerprint(), plan.exact.boot)
 }

@@ -99,7 +99,7 @@ fn focus(graph: &mut Graph<'_>) -> FxHashSet<Key> {
 /// A counterexample omits the last writes of its keys, and those that wrote its values.
 fn seed_writes(graph: &mut Graph<'_>, said: &FxHashSet<Key>) {
     let is_write = |call: &&Call| {
-        call.operation.f != graph.run.plan.read
+        call.operation.f != graph.run.plan.load.read
             && call.operation.ret.is_some_and(|end| end <= graph.end)
             && call.key.as_ref().is_some_and(|key| graph.focus.keys.contains(key))
     };

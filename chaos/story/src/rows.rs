@@ -321,7 +321,9 @@ fn result(graph: &Graph<'_>, call: &Call, value: &Value) -> String {
     let target = vocabulary::target(&graph.run.plan.target.name);
     match target.and_then(|target| target.describe_result(&call.operation.f, value)) {
         Some(text) => clipped(&text, 130),
-        None if *value == Value::Nil && call.operation.f != graph.run.plan.read => "ok".to_owned(),
+        None if *value == Value::Nil && call.operation.f != graph.run.plan.load.read => {
+            "ok".to_owned()
+        }
         None => clipped(&value.to_string(), 130),
     }
 }

@@ -4,10 +4,11 @@ use super::Workload;
 use super::script::Numbers;
 use chaos_check::check::{PropertyExt, Trait};
 use chaos_node::behaviour::{Api, is_idempotent};
-use chaos_node::{Nanos, NodeId, Operation, Rng, is_compare_and_set};
+use chaos_node::{NodeId, Operation, Rng, is_compare_and_set};
 use chaos_plan::facts::probe::Stage;
 use chaos_plan::plan::server::ClientRules;
 use chaos_plan::plan::{Baseline, Plan, Property, Silence};
+use chaos_plan::plan::{ReadNodes, Wait};
 
 /// The most values that one operation writes: those of a transaction.
 pub const VALUES_PER_OPERATION: u64 = 4;
@@ -17,87 +18,82 @@ const STREAK: u32 = 5;
 /// The most concurrent reads of a baseline.
 const CONCURRENCY: u8 = 8;
 
-pub(super) fn of(plan: &Plan, workload: &Workload) -> Baseline {
-    let startup = workload.startup.unwrap_or_default();
+/// Adds what the run records before its faults, and how it waits for that after them.
+pub(super) fn add(mut plan: Plan, workload: &Workload) -> Plan {
     // Without a property that has a time limit, no verdict depends on the wait.
-    let is_timed = plan.checks.iter().any(|check| check.definition().timed)
+    let is_timed = plan.oracle.checks.iter().any(|check| check.definition().timed)
         || !workload.templates.is_empty()
         || plan.reads_in_transactions();
     let overtime = if is_timed { workload.overtime } else { None };
-    let timed_keys = (workload.cold_keys > 0).then_some(workload.keys.into());
-    let ends_at_violation =
-        overtime.is_some() && workload.accepted.is_empty() && workload.expect.is_none();
-    if !workload.is_external || plan.target.is_clientless() {
-        return Baseline {
-            timed_keys,
-            startup,
-            overtime,
-            ends_at_violation,
-            ..Baseline::default()
-        };
+    let has_baseline = workload.is_external && !plan.target.is_clientless();
+    plan.schedule.wait = Wait {
+        startup: workload.startup.unwrap_or_default(),
+        overtime,
+        ends_at_violation: overtime.is_some()
+            && workload.accepted.is_empty()
+            && workload.expect.is_none(),
+        awaits_convergence: has_baseline
+            && overtime.is_some()
+            && workload.default_settle.is_some()
+            && plan.oracle.checks.iter().any(|check| check.stage() == Some(Stage::Convergence)),
+        ..Wait::default()
+    };
+    if !has_baseline {
+        return plan;
     }
-    let has_faults = !workload.faults.is_empty() || !plan.script.is_empty();
-    let compares = has_faults && plan.checks.contains(&Property::RECOVERY);
+    if plan.serving() > 1
+        && !plan.reads_each_node()
+        && workload.sampling.has_final_checks()
+        && plan.oracle.checks.iter().any(|check| check.has(Trait::OfEachNode))
+    {
+        plan.load.read_nodes = ReadNodes::AnyThenEach;
+    }
+    plan.schedule.silence = silence(&plan, workload);
+    Plan { baseline: baseline(&plan, workload), ..plan }
+}
+
+fn baseline(plan: &Plan, workload: &Workload) -> Baseline {
+    let has_faults = !workload.faults.is_empty() || !plan.script().is_empty();
+    let compares = has_faults && plan.oracle.checks.contains(&Property::RECOVERY);
     let planned = plan.operations().count();
     // Known systems start empty.
-    let may_have_data = plan.target.server.is_some()
+    let may_have_data = plan.target.server().is_some()
         && Api::of(&workload.profile).probe.is_some()
-        && plan.checks.iter().any(|check| check.has(Trait::ComparesData));
+        && plan.oracle.checks.iter().any(|check| check.has(Trait::ComparesData));
     Baseline {
-        survives_death: false,
-        can_boot: false,
-        required: Vec::new(),
-        whole_wait: None,
         streak: if compares { STREAK } else { 0 },
-        awaits_convergence: overtime.is_some()
-            && workload.default_settle.is_some()
-            && plan.checks.iter().any(|check| check.stage() == Some(Stage::Convergence)),
-        tries_each_node: plan.serving() > 1
-            && !plan.read_each_node
-            && workload.sampling.has_final_checks()
-            && plan.checks.iter().any(|check| check.has(Trait::OfEachNode)),
-        silence: silence(plan, workload),
-        ignores_roles: false,
-        keeps_date: false,
-        starts_empty: false,
-        starts_upgraded: false,
-        stays_recent: false,
-        keys: if may_have_data || plan.checks.contains(&Property::TRANSFERS) {
-            plan.final_reads.clone()
+        keys: if may_have_data || plan.oracle.checks.contains(&Property::TRANSFERS) {
+            plan.load.final_reads.clone()
         } else {
             Vec::new()
         },
-        operations: if compares { operations(workload, plan.seed) } else { Vec::new() },
+        operations: if compares { operations(workload, plan.id.seed) } else { Vec::new() },
         concurrency: if compares { concurrency(plan, workload) } else { None },
         values_above: (Numbers::of(&workload.script).highest()
             + planned as u64 * VALUES_PER_OPERATION
             + 1)
         .next_multiple_of(1000),
-        timed_keys,
-        startup,
-        observe: Nanos::ZERO,
-        overtime,
-        ends_at_violation,
+        ..Baseline::default()
     }
 }
 
 /// None if reads have an effect, if each would need a process of its own, or if the workload asks for a single client.
 fn concurrency(plan: &Plan, workload: &Workload) -> Option<u8> {
-    let is_cheap = match &plan.target.server.as_ref()?.client {
+    let is_cheap = match &plan.target.server()?.client {
         ClientRules::Http(rules) => rules.command.is_empty(),
         ClientRules::Redis => true,
         ClientRules::None | ClientRules::Program(_) | ClientRules::Maelstrom => false,
     };
-    let is_serial = !workload.has_default_clients && workload.choices.clients == [1];
-    let is_possible = is_cheap && !is_serial && is_idempotent(&workload.profile, &plan.read);
+    let is_serial = !workload.is_default.clients && workload.choices.clients == [1];
+    let is_possible = is_cheap && !is_serial && is_idempotent(&workload.profile, &plan.load.read);
     (is_possible && workload.sampling.has_concurrent_baseline()).then_some(CONCURRENCY)
 }
 
 /// Half of the drills pause or isolate their victims, if the workload has that fault. Silence takes longer to notice
 /// than a closed connection, so a stated `recovery` may not allow for it.
 fn silence(plan: &Plan, workload: &Workload) -> Option<Silence> {
-    let (server, rng) = (plan.target.server.as_ref()?, &mut Rng::stream(plan.seed, "silent drill"));
-    if plan.drill.is_empty()
+    let (server, rng) = (plan.target.server()?, &mut Rng::stream(plan.id.seed, "silent drill"));
+    if plan.drill().is_empty()
         || workload.overtime?.has_deadline
         || !workload.sampling.has_silent_drills()
         || rng.below(2) == 0
@@ -129,9 +125,9 @@ fn operations(workload: &Workload, seed: u64) -> Vec<String> {
 
 /// Whether only the first writes may succeed: those that sell a stock, decide a key, or compare it with nil.
 fn may_be_scarce(workload: &Workload, used: &[&Operation]) -> bool {
-    let (api, server) = (Api::of(&workload.profile), workload.target.server.as_ref());
-    let has_rules = !workload.refusals.is_empty()
-        || workload.invariants.iter().any(|invariant| invariant.check.is_some())
+    let (api, server) = (Api::of(&workload.profile), workload.target.server());
+    let has_rules = !workload.oracle.refusals.is_empty()
+        || workload.oracle.invariants.iter().any(|invariant| invariant.check.is_some())
         || server.and_then(|it| it.http()).is_some_and(|it| it.client_errors().next().is_some());
     let only_compares = used.iter().all(|it| it.reads || is_compare_and_set(it.f));
     has_rules || only_compares || api.profile.write.is_some_and(|f| api.creating.contains(&f))

@@ -31,21 +31,22 @@ pub(super) fn properties(
     let script = file.steps.is_some().then_some(Property::SCRIPT);
     let mut checks = named.unwrap_or_else(|| {
         let own = of_profile(file, profile, target).into_iter();
-        let own = own.filter(|it| target.program.is_none() || !Property::OF_PROMISES.contains(it));
-        let promises = target.server.as_ref().is_some_and(|server| !server.promises.is_empty());
+        let own =
+            own.filter(|it| target.program().is_none() || !Property::OF_PROMISES.contains(it));
+        let promises = target.server().is_some_and(|server| !server.promises.is_empty());
         let own = own.chain(promises.then(|| known("promises")));
-        let own = own.chain(target.server.iter().flat_map(election::properties));
+        let own = own.chain(target.server().into_iter().flat_map(election::properties));
         // A drill leaves nodes dead.
         let ends_whole = [&file.drill, &file.tour].into_iter().flatten().all(|it| !it.value);
         let own = own.chain((target.has_containers() && ends_whole).then_some(Property::HEALTH));
         let own = own.chain(script);
-        own.chain(target.server.is_some().then_some(Property::ASSERTIONS)).collect()
+        own.chain(target.server().is_some().then_some(Property::ASSERTIONS)).collect()
     });
     let efficiency = file.messages_per_operation.map(|_| known("efficiency"));
     let invariants = (!file.invariants.is_empty()).then_some(Property::INVARIANTS);
     let refusals =
         file.refusals.as_ref().filter(|it| !it.value.is_empty()).map(|_| Property::REFUSALS);
-    let suite = target.server.as_ref().and_then(|it| it.tests.as_ref()).map(|_| Property::SUITE);
+    let suite = target.server().and_then(|it| it.tests.as_ref()).map(|_| Property::SUITE);
     let is_lossy = file.at_most_once.as_ref().is_some_and(|key| key.value);
     let once =
         (is_lossy && checks.contains(&Property::QUEUE_DELIVERY)).then_some(Property::QUEUE_ONCE);
@@ -60,7 +61,7 @@ fn why_impossible(property: Property, target: &TargetPlan, subject: &Subject) ->
     let api = subject.system()?.profile().name;
     let reason = match Requirement::of(property) {
         Requirement::Protocol => "only a protocol in Rust can have it".to_owned(),
-        needed @ Requirement::Api(names) if target.server.is_some() && !names.contains(&api) => {
+        needed @ Requirement::Api(names) if target.server().is_some() && !names.contains(&api) => {
             format!("it is checked only {}, and this target has `{api}`", needed.for_programs())
         }
         Requirement::Api(_) | Requirement::None => return None,
@@ -72,7 +73,7 @@ fn why_impossible(property: Property, target: &TargetPlan, subject: &Subject) ->
 
 fn of_profile(file: &File, profile: &Profile, target: &TargetPlan) -> Vec<Property> {
     let mut checks: Vec<Property> = profile.checks.iter().map(|name| known(name)).collect();
-    if target.server.as_ref().is_some_and(election::has_terms) && !target.is_test() {
+    if target.server().is_some_and(election::has_terms) && !target.is_test() {
         checks.insert(usize::from(!target.is_clientless()), Property::ELECTION_SAFETY);
     }
     // Earlier releases checked locks for linearizability, so a file may refer to that.
@@ -88,7 +89,8 @@ fn of_profile(file: &File, profile: &Profile, target: &TargetPlan) -> Vec<Proper
 /// What stood for a check in the defaults of earlier releases, whose saved seeds must give the same plans.
 pub(super) fn former(check: Property, workload: &Workload) -> Option<Property> {
     let Workload { target, profile, requested, .. } = workload;
-    let lacks_model = target.server.is_some() && !target.is_clientless() && profile.model.is_none();
+    let lacks_model =
+        target.server().is_some() && !target.is_clientless() && profile.model.is_none();
     if requested.contains(&check) {
         Some(check)
     } else {

@@ -19,23 +19,23 @@ pub struct TemplateFile {
 
 /// Adds the workload's test commands to a plan, if it has any.
 pub(super) fn add(mut plan: Plan, workload: &Workload) -> Plan {
-    let rng = &mut Rng::stream(plan.seed, "commands");
+    let rng = &mut Rng::stream(plan.id.seed, "commands");
     let Some(template) = only(workload).or_else(|| sample(workload, rng)) else { return plan };
     let is_suite = template.of_kind(CommandKind::Suite).is_some();
-    plan.clients = schedule(workload, &template, rng);
-    plan.template = Some(template);
-    let is_default = plan.timeouts == Timeouts::DEFAULT;
-    let timeout = if is_default { COMMAND_TIMEOUT } else { plan.timeouts.operation };
-    plan.timeouts = Timeouts { attempt: timeout, operation: timeout };
-    if !is_suite && !plan.checks.contains(&Property::TESTS) {
-        plan.checks.push(Property::TESTS);
+    plan.load.clients = schedule(workload, &template, rng);
+    plan.load.template = Some(template);
+    let is_default = plan.load.policy.timeouts == Timeouts::DEFAULT;
+    let timeout = if is_default { COMMAND_TIMEOUT } else { plan.load.policy.timeouts.operation };
+    plan.load.policy.timeouts = Timeouts { attempt: timeout, operation: timeout };
+    if !is_suite && !plan.oracle.checks.contains(&Property::TESTS) {
+        plan.oracle.checks.push(Property::TESTS);
     }
     plan
 }
 
 /// The template of a target with `test` or `tests`.
 fn only(workload: &Workload) -> Option<Template> {
-    let server = workload.target.server.as_ref()?;
+    let server = workload.target.server()?;
     let test = |run| TestCommand::shell("test", CommandKind::Singleton, Some(NodeId(1)), run);
     let command = server.test.as_ref().map(|it| test(&it.run)).or_else(|| server.suite())?;
     Some(Template { name: command.name.clone(), commands: vec![command], env: BTreeMap::new() })
@@ -74,7 +74,7 @@ fn sample(workload: &Workload, rng: &mut Rng) -> Option<Template> {
 }
 
 fn nodes_with(workload: &Workload, file: &TemplateFile) -> Vec<NodeId> {
-    let Some(server) = &workload.target.server else { return Vec::new() };
+    let Some(server) = workload.target.server() else { return Vec::new() };
     let has_it = |node: &NodeId| {
         Some(server.role_of(*node).map_or("", |role| &role.name)) == file.role.as_deref()
     };
@@ -139,7 +139,7 @@ mod tests {
         let mut workload =
             load("w", "target: raft\nclients: 2\nrate: 9/s", &crate::test_targets()).unwrap();
         let server: ServerPlan = serde_json::from_str(r#"{ "api": "kv", "patience": 1 }"#).unwrap();
-        workload.target.server = Some(server);
+        workload.target.system = chaos_plan::plan::System::Server(Box::new(server));
         let names =
             "first_a first_b parallel_driver_a singleton_driver_a anytime_a eventually_a finally_a";
         let files =

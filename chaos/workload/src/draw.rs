@@ -10,7 +10,10 @@ use chaos_node::behaviour::Api;
 use chaos_node::{Nanos, NodeId, Rng, Value};
 use chaos_plan::faults::NodeSpec;
 use chaos_plan::plan::script::ScriptStep;
-use chaos_plan::plan::{Baseline, Overtime, PLAN_VERSION, Plan, PlannedFault, Property};
+use chaos_plan::plan::{
+    Baseline, ClientPlan, ExactPlan, Load, Oracle, Overtime, Plan, PlanId, PlannedFault, Property,
+    ReadNodes, Schedule,
+};
 
 /// How often an option that the workload does not set differs from its default, in millionths.
 const VARIED: u32 = 500_000;
@@ -33,67 +36,55 @@ pub fn plan(workload: &Workload, seed: u64) -> Plan {
 
 /// The plan of a seed with other faults. The workload has [its choices](choose).
 pub fn with_faults(workload: &Workload, seed: u64, faults: Vec<PlannedFault>) -> Plan {
-    let unmodelled = workload.profile.operations.iter().filter(|operation| !operation.modelled);
     let tour = tour(workload, &mut Rng::stream(seed, "tour"));
-    let [recovery, settle] = deadlines(workload);
-    let mut plan = Plan {
-        version: PLAN_VERSION,
-        rules: workload.sampling.rules(),
-        workload: workload.name.clone(),
-        seed,
-        boot: None,
-        baseline: Baseline::default(),
-        noise: Vec::new(),
-        machine: None,
-        preemption: workload.preemption,
-        focus: None,
-        lineage: None,
+    let drill = match tour.is_empty() {
+        true => drill(workload, &faults, &mut Rng::stream(seed, "drill")),
+        false => Vec::new(),
+    };
+    let ([recovery, settle], rules) = (deadlines(workload), workload.sampling.rules());
+    let plan = Plan {
+        id: PlanId { workload: workload.name.clone(), seed, lineage: None, rules },
         target: workload.target.clone(),
         nodes: workload.nodes,
-        duration: workload.duration,
-        recovery,
-        settle,
-        failover: workload.failover,
-        lease: workload.lease,
-        allowed_loss: workload.allowed_loss,
-        leader_changes: workload.leader_changes,
-        messages_per_operation: workload.messages_per_operation,
-        timeouts: workload.timeouts,
-        clients: operations::clients(workload, &faults, seed),
-        network: workload.network,
-        script: script::unroll(workload, &mut Rng::stream(seed, "steps")),
-        drill: match tour.is_empty() {
-            true => drill(workload, &faults, &mut Rng::stream(seed, "drill")),
-            false => Vec::new(),
+        load: load(workload, operations::clients(workload, &faults, seed)),
+        schedule: Schedule {
+            duration: workload.duration,
+            network: workload.network,
+            ..Schedule::default()
         },
-        faults,
-        tour,
-        final_reads: match workload.read.keyless {
-            true => vec![Value::Nil],
-            false => workload.all_keys(),
-        },
-        read: workload.final_read().to_owned(),
-        write: workload.profile.write.map(str::to_owned),
-        read_each_node: workload.read.own_state || workload.checks.contains(&Property::EVENTUAL),
-        unmodelled: unmodelled.map(|operation| operation.f.to_owned()).collect(),
-        model: workload.model.clone(),
-        checks: checks(workload),
-        logged_crashes: workload.logged_crashes.clone(),
-        invariants: workload.invariants.clone(),
-        refusals: workload.refusals.clone(),
-        retries: workload.retries,
-        max_value_size: workload.max_value_size.unwrap_or(0),
-        sticky: workload.sticky,
-        template: None,
+        oracle: Oracle { recovery, settle, checks: checks(workload), ..workload.oracle.clone() },
+        baseline: Baseline::default(),
+        exact: ExactPlan { preemption: workload.preemption, ..ExactPlan::default() },
     };
+    let script = script::unroll(workload, &mut Rng::stream(seed, "steps"));
+    let mut plan = plan.with_faults(faults).with_script(script).with_drill(drill).with_tour(tour);
     plan.add_senders();
     script::add_keys(&mut plan);
     if let Some(time) = slowdown(workload) {
         // Its default follows `recovery`, but elections are no slower.
-        plan.failover = plan.failover.or(plan.failover());
-        plan.recovery += time;
+        plan.oracle.failover = plan.oracle.failover.or(plan.failover());
+        plan.oracle.recovery += time;
     }
-    commands::add(Plan { baseline: baseline::of(&plan, workload), ..plan }, workload)
+    commands::add(baseline::add(plan, workload), workload)
+}
+
+fn load(workload: &Workload, clients: Vec<ClientPlan>) -> Load {
+    let unmodelled = workload.profile.operations.iter().filter(|operation| !operation.modelled);
+    let has_own_state =
+        workload.read.own_state || workload.oracle.checks.contains(&Property::EVENTUAL);
+    Load {
+        clients,
+        policy: workload.policy,
+        max_value_size: workload.max_value_size.unwrap_or(0),
+        template: None,
+        focus: None,
+        final_reads: if workload.read.keyless { vec![Value::Nil] } else { workload.all_keys() },
+        timed_keys: (workload.cold_keys > 0).then_some(workload.keys.into()),
+        read_nodes: if has_own_state { ReadNodes::Each } else { ReadNodes::Any },
+        read: workload.final_read().to_owned(),
+        write: workload.profile.write.map(str::to_owned),
+        unmodelled: unmodelled.map(|operation| operation.f.to_owned()).collect(),
+    }
 }
 
 /// `recovery` and `settle`. Their defaults are extended, because any time in the workload's options may be a timeout that the cluster
@@ -103,12 +94,15 @@ fn deadlines(chosen: &Workload) -> [Nanos; 2] {
     let stated = chosen.option_times().filter(|(name, _)| may_extend && !chosen.is_varied(name));
     let longest = stated.map(|(_, time)| time).max().unwrap_or_default();
     let least = longest.min(Overtime::LIMIT / TIMEOUTS_PER_DEADLINE) * TIMEOUTS_PER_DEADLINE;
-    [(chosen.recovery, chosen.startup.is_some()), (chosen.settle, chosen.default_settle.is_some())]
-        .map(
-            |(usual, is_default)| {
-                if is_default && usual > Nanos::ZERO { usual.max(least) } else { usual }
-            },
-        )
+    [
+        (chosen.oracle.recovery, chosen.startup.is_some()),
+        (chosen.oracle.settle, chosen.default_settle.is_some()),
+    ]
+    .map(
+        |(usual, is_default)| {
+            if is_default && usual > Nanos::ZERO { usual.max(least) } else { usual }
+        },
+    )
 }
 
 /// The time that the sampled options add to a recovery.
@@ -131,8 +125,7 @@ pub fn with_script(
 ) -> Plan {
     let empty =
         with_faults(&Workload { duration: Nanos::ZERO, ..workload.clone() }, seed, Vec::new());
-    let plan = Plan { duration, script, ..empty };
-    Plan { baseline: baseline::of(&plan, workload), ..plan }
+    baseline::add(empty.with_duration(duration).with_script(script), workload)
 }
 
 /// The checks without those that need an option of the target that is off.
@@ -142,7 +135,7 @@ fn checks(workload: &Workload) -> Vec<Property> {
     let left_out = |check: &Property| {
         workload.conditions.iter().any(|(property, option)| property == check && is_off(option))
     };
-    workload.checks.iter().copied().filter(|check| !left_out(check)).collect()
+    workload.oracle.checks.iter().copied().filter(|check| !left_out(check)).collect()
 }
 
 /// The workload with one value of each list of choices.
@@ -163,9 +156,10 @@ pub fn choose(workload: &Workload, seed: u64) -> Workload {
         }
     }
     if workload.sampling.has_final_checks() {
-        chosen.settle = chosen.settle.max(chosen.default_settle.unwrap_or_default());
+        chosen.oracle.settle = chosen.oracle.settle.max(chosen.default_settle.unwrap_or_default());
     } else {
-        chosen.checks = chosen
+        chosen.oracle.checks = chosen
+            .oracle
             .checks
             .iter()
             .filter_map(|check| super::checks::former(*check, workload))
@@ -198,12 +192,11 @@ pub fn choose(workload: &Workload, seed: u64) -> Workload {
 /// Whether the first write of a key decides it for ever. A few keys would all be decided before the first fault.
 fn decides_keys(workload: &Workload) -> bool {
     workload.sampling.has_final_checks()
-        && workload.has_default_keys
+        && workload.is_default.keys
         && workload.hot_keys.is_none()
         && workload
             .target
-            .server
-            .as_ref()
+            .server()
             .is_some_and(|server| !server.has_one_key() && !server.client.is_none())
         && workload.profile.write.is_some_and(|f| Api::of(&workload.profile).creating.contains(&f))
 }
@@ -289,7 +282,7 @@ mod tests {
     #[test]
     fn a_check_is_left_out_if_its_option_is_off() {
         let leadership = |text: &str| {
-            let checks = plan(&workload(text), 7).checks;
+            let checks = plan(&workload(text), 7).oracle.checks;
             checks.iter().any(|check| check.name() == "leadership")
         };
         // Otherwise seeds draw them.
@@ -330,7 +323,8 @@ mod tests {
             let options = format!("{{ election_timeout: {timeout} }}");
             workload(&format!("target: {{ name: raft, options: {options} }}\nswarm: false\n{keys}"))
         };
-        let seconds = |timeout, keys| plan(&slow(timeout, keys), 1).recovery.as_millis() / 1000;
+        let seconds =
+            |timeout, keys| plan(&slow(timeout, keys), 1).oracle.recovery.as_millis() / 1000;
         assert_eq!(["60ms", "150ms", "1s", "59m"].map(|it| seconds(it, "")), [3, 3, 20, 360]);
         assert_eq!(seconds("1s", "recovery: 2s"), 2);
         assert_eq!(seconds("1s", "expect: recovery"), 3);
@@ -340,10 +334,10 @@ mod tests {
             [20, 1].map(|it| Some(Nanos::from_secs(it)))
         );
 
-        assert_eq!(plan(&slow("1s", ""), 1).settle, Nanos::ZERO);
+        assert_eq!(plan(&slow("1s", ""), 1).oracle.settle, Nanos::ZERO);
 
         let saved = plan(&Workload { sampling: Sampling::V6, ..slow("1s", "") }, 1);
-        assert_eq!(saved.recovery, Nanos::from_secs(3));
+        assert_eq!(saved.oracle.recovery, Nanos::from_secs(3));
         assert_eq!(saved_plan(&slow("1s", ""), 1, &saved.fingerprint()), Some(saved));
     }
 
@@ -359,9 +353,11 @@ mod tests {
         let workload = workload("target: raft\nswarm: false");
         for seed in 0..50 {
             let plan = plan(&workload, seed);
-            assert!(plan.faults.iter().all(|fault| fault.at + fault.lasts <= plan.duration));
-            assert!(plan.faults.is_sorted_by_key(|fault| fault.at));
-            assert!(!plan.faults.is_empty());
+            assert!(
+                plan.faults().iter().all(|fault| fault.at + fault.lasts <= plan.schedule.duration)
+            );
+            assert!(plan.faults().is_sorted_by_key(|fault| fault.at));
+            assert!(!plan.faults().is_empty());
         }
     }
 
@@ -370,24 +366,24 @@ mod tests {
         let workload = workload("target: raft\nduration: 3s\ncalm: 1s\nswarm: false");
         let plan = plan(&workload, 1);
         let end = Nanos::from_secs(2);
-        assert!(plan.faults.iter().all(|fault| fault.at + fault.lasts <= end));
-        assert!(!plan.faults.is_empty());
-        assert!(plan.clients.iter().flat_map(|c| &c.operations).any(|op| op.at > end));
+        assert!(plan.faults().iter().all(|fault| fault.at + fault.lasts <= end));
+        assert!(!plan.faults().is_empty());
+        assert!(plan.load.clients.iter().flat_map(|c| &c.operations).any(|op| op.at > end));
     }
 
     #[test]
     fn removing_a_fault_changes_no_operation() {
         let with = plan(&workload("target: raft"), 3);
         let without = plan(&workload("target: raft\nfaults: []"), 3);
-        assert_eq!(with.clients, without.clients);
-        assert!(without.faults.is_empty());
+        assert_eq!(with.load.clients, without.load.clients);
+        assert!(without.faults().is_empty());
     }
 
     #[test]
     fn a_swarm_turns_each_kind_on_and_off() {
         let workload = workload("target: raft");
         let kinds = |seed| -> BTreeSet<&str> {
-            plan(&workload, seed).faults.iter().map(|fault| fault.fault.kind()).collect()
+            plan(&workload, seed).faults().iter().map(|fault| fault.fault.kind()).collect()
         };
         let all: Vec<_> = (0..100).map(kinds).collect();
         for kind in ["kill", "pause", "partition", "links"] {
@@ -399,11 +395,15 @@ mod tests {
     #[test]
     fn clients_work_at_the_stated_rate() {
         let plan = plan(&workload("target: raft\nrate: 200/s\nduration: 10s"), 1);
-        let count: usize = plan.clients.iter().map(|client| client.operations.len()).sum();
+        let count: usize = plan.load.clients.iter().map(|client| client.operations.len()).sum();
         assert!((1_800..=2_200).contains(&count), "{count}");
-        assert!(plan.clients.iter().all(|c| c.operations.is_sorted_by_key(|op| op.at)));
+        assert!(plan.load.clients.iter().all(|c| c.operations.is_sorted_by_key(|op| op.at)));
         assert!(
-            plan.clients.iter().flat_map(|c| &c.operations).all(|op| op.at < Nanos::from_secs(10))
+            plan.load
+                .clients
+                .iter()
+                .flat_map(|c| &c.operations)
+                .all(|op| op.at < Nanos::from_secs(10))
         );
     }
 
@@ -413,12 +413,13 @@ mod tests {
         let plan = plan(&workload(text), 1);
         for second in 0..10 {
             let during = Nanos::from_secs(second)..Nanos::from_secs(second + 1);
-            let operations = plan.clients[0].operations.iter().filter(|it| during.contains(&it.at));
+            let operations =
+                plan.load.clients[0].operations.iter().filter(|it| during.contains(&it.at));
             let used: BTreeSet<_> = operations.map(|it| it.op.key.clone()).collect();
             let hot = (second + 1..=second + 3).map(|number| Value::Text(format!("k{number}")));
             assert_eq!(used, hot.collect());
         }
-        assert_eq!(plan.final_reads.len(), 12);
+        assert_eq!(plan.load.final_reads.len(), 12);
     }
 
     #[test]
@@ -447,13 +448,16 @@ operations: [{ get: 1 }, { put: 1, append: 2 }]
     #[test]
     fn each_seed_draws_one_value_of_each_list() {
         assert_eq!(seen(|plan| plan.nodes), BTreeSet::from([3, 5]));
-        assert_eq!(seen(|plan| plan.clients.len()), BTreeSet::from([2, 4]));
-        assert_eq!(seen(|plan| plan.final_reads.len()), BTreeSet::from([1, 9]));
+        assert_eq!(seen(|plan| plan.load.clients.len()), BTreeSet::from([2, 4]));
+        assert_eq!(seen(|plan| plan.load.final_reads.len()), BTreeSet::from([1, 9]));
         let option =
             |name: &'static str| move |plan: &Plan| plan.target.options.0[name].to_string();
         assert_eq!(seen(option("pre_vote")).len(), 2);
         assert_eq!(seen(option("snapshot_every")).len(), 1);
-        assert_eq!(seen(|plan| (plan.nodes, plan.clients.len(), plan.final_reads.len())).len(), 8);
+        assert_eq!(
+            seen(|plan| (plan.nodes, plan.load.clients.len(), plan.load.final_reads.len())).len(),
+            8
+        );
     }
 
     #[test]
@@ -473,7 +477,7 @@ operations: [{ get: 1 }, { put: 1, append: 2 }]
     #[test]
     fn a_run_has_the_operations_of_one_choice() {
         for plan in plans(SWARM) {
-            let operations = plan.clients.iter().flat_map(|client| &client.operations);
+            let operations = plan.load.clients.iter().flat_map(|client| &client.operations);
             let kinds: BTreeSet<&str> = operations.map(|operation| &*operation.op.f).collect();
             assert!(!kinds.contains("get") || kinds.len() == 1, "{kinds:?}");
         }

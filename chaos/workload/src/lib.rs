@@ -52,9 +52,7 @@ use chaos_network::LinkParams;
 use chaos_node::{Nanos, NodeId, Operation, Profile, Value};
 use chaos_plan::diagnostic::Diagnostic;
 use chaos_plan::faults::Source;
-use chaos_plan::plan::{
-    Invariant, LoggedCrashes, Overtime, Property, Refusals, TargetPlan, Timeouts,
-};
+use chaos_plan::plan::{ClientPolicy, Oracle, Overtime, Property, TargetPlan};
 use chaos_plan::targets::OptionValues;
 use script::Part;
 use std::collections::BTreeSet;
@@ -70,25 +68,21 @@ pub struct Workload {
     pub modes: BTreeSet<modes::Mode>,
     pub target: TargetPlan,
     pub nodes: u16,
+    /// Its properties and their limits. A plan extends the default limits if its options need more time.
+    pub oracle: Oracle,
+    pub policy: ClientPolicy,
+    pub is_default: OmittedKeys,
     /// The number of clients that work at once. May be 0 if there is a script. Without a client API they run test commands.
     pub clients: u16,
-    /// Whether the workload leaves `clients` to chaos.
-    pub has_default_clients: bool,
     /// For how long clients work and faults strike.
     pub duration: Nanos,
-    /// Whether the workload leaves `duration` to chaos, which then extends runs with a long fault.
-    pub has_default_duration: bool,
     /// An upper bound of the system's timeouts, if its options may not state them.
     pub assumed_timeout: Option<Nanos>,
     pub sampling: Sampling,
     /// The mean time between the starts of two operations, over all clients.
     pub every: Nanos,
-    /// Whether the workload leaves `rate` to chaos.
-    pub has_default_rate: bool,
     /// The number of keys.
     pub keys: u16,
-    /// Whether the workload leaves `keys` to chaos.
-    pub has_default_keys: bool,
     /// The number of further keys, which are seldom overwritten. Each run samples it.
     pub cold_keys: u16,
     /// How many of them clients use at a time, unless they use all.
@@ -97,11 +91,8 @@ pub struct Workload {
     pub operations: Mix,
     /// The target's defaults.
     pub profile: Profile,
-    pub timeouts: Timeouts,
-    pub retries: u32,
     /// In bytes. None if the workload leaves it to the search.
     pub max_value_size: Option<u32>,
-    pub sticky: bool,
     /// Whether threads are preempted between instructions.
     pub preemption: bool,
     /// The commands of its test templates. The caller finds them, because they may be in images.
@@ -110,8 +101,6 @@ pub struct Workload {
     pub network: LinkParams,
     /// The faults. Empty if there is a script.
     pub faults: Vec<Source>,
-    /// Whether the workload has neither `faults` nor `default_faults`.
-    pub has_default_faults: bool,
     /// The kinds of fault whose extremes the search adds, because the workload does not list its faults.
     pub implied_faults: Vec<&'static str>,
     pub script: Vec<Part>,
@@ -125,8 +114,6 @@ pub struct Workload {
     pub calm: Nanos,
     /// The operation that reads a key, and shows that the cluster serves.
     pub read: &'static Operation,
-    /// How soon after the last fault the cluster must serve again.
-    pub recovery: Nanos,
     /// Whether long times in the options extend the defaults of `recovery` and `settle`, which the user does not expect to be missed.
     pub extends_defaults: bool,
     /// The longest start that a health check allows, unless the file states `recovery`. The caller finds it, because
@@ -135,20 +122,8 @@ pub struct Workload {
     pub overtime: Option<Overtime>,
     /// Whether its nodes are programs that were not written for chaos.
     pub is_external: bool,
-    /// How long after the last fault elections may go on.
-    pub settle: Nanos,
     /// The protocol's own default, which replaces a shorter one. None if the file states `settle`.
     pub default_settle: Option<Nanos>,
-    /// How long a lock is held without a renewal, if it expires.
-    pub lease: Option<Nanos>,
-    pub allowed_loss: Option<chaos_plan::plan::AllowedLoss>,
-    /// How soon a connected majority must have a leader while faults last, if the file says so.
-    pub failover: Option<Nanos>,
-    pub leader_changes: Option<u32>,
-    pub messages_per_operation: Option<u32>,
-    pub logged_crashes: LoggedCrashes,
-    pub invariants: Vec<Invariant>,
-    pub refusals: Refusals,
     /// The known weakness that the workload demonstrates.
     pub expect: Option<Property>,
     /// The codes of the warnings that it allows.
@@ -157,9 +132,6 @@ pub struct Workload {
     pub accepted: std::collections::BTreeMap<Id, String>,
     /// What the caller has found out about it since it was loaded.
     pub diagnostics: BTreeSet<Diagnostic>,
-    /// The name of the sequential specification.
-    pub model: String,
-    pub checks: Vec<Property>,
     /// Those that the file names in `checks`.
     pub requested: Vec<Property>,
     /// Checks that a run leaves out if this option of the target is false.
@@ -172,6 +144,18 @@ pub struct Workload {
     pub slow_variety: &'static [(&'static [&'static str], Nanos)],
     /// Each seed samples one of them. Empty if the file has none.
     pub variants: Arc<[Variant]>,
+}
+
+/// Which keys the file of a workload omits, so that chaos may vary their values.
+#[derive(Clone, Copy, Debug)]
+pub struct OmittedKeys {
+    pub clients: bool,
+    /// If it is omitted, chaos extends a run that has a long fault.
+    pub duration: bool,
+    pub rate: bool,
+    pub keys: bool,
+    /// Both `faults` and `default_faults`.
+    pub faults: bool,
 }
 
 /// Operations with their weights. At least one weight is not 0.
@@ -217,7 +201,7 @@ impl Workload {
     pub fn pauses_replicas(&self) -> bool {
         let name = chaos_plan::faults::pause::KIND.name;
         self.sources().any(|source| source.kind == name)
-            && self.target.server.as_ref().is_none_or(|server| server.exposes(NodeId(1), name))
+            && self.target.server().is_none_or(|server| server.exposes(NodeId(1), name))
     }
 
     /// The options of the target whose values are times.

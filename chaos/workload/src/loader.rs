@@ -8,11 +8,13 @@ use super::target::{TargetFile, TargetReader};
 use super::{Choices, Mix, Sampling, Workload};
 use super::{checks, own};
 use crate::MAX_DURATION;
+use crate::OmittedKeys;
 use chaos_check::check::PropertyExt;
 use chaos_node::{Nanos, NodeId, Operation, Profile};
 use chaos_plan::faults::{self, DefaultFaults, FaultFile, Source, disk, reset, upgrade, vanish};
 use chaos_plan::notation::units::{OneOf, Rate, Time};
 use chaos_plan::notation::{Diagnostic, Document, Location, Spanned, Tree};
+use chaos_plan::plan::{ClientPolicy, Oracle};
 use chaos_plan::plan::{MOST_NODES, NO_MODEL, Property, TargetPlan, Timeouts};
 use chaos_plan::targets::{OptionValues, Subject, Targets};
 use chaos_plan::validation::known_model;
@@ -55,11 +57,12 @@ pub fn load(file: &str, text: &str, targets: &Targets) -> Result<Workload, Diagn
         if let Some(place) = value_size {
             workload.check_value_size().map_err(|error| document.mistake(place, error))?;
         }
-        if workload.has_default_duration {
+        if workload.is_default.duration {
             let cut = workload.faults.iter().filter_map(|it| it.cut_short(workload.duration));
             workload.diagnostics.extend(cut);
         }
-        if !own.is_empty() && workload.invariants.iter().all(|invariant| invariant.check.is_none())
+        if !own.is_empty()
+            && workload.oracle.invariants.iter().all(|invariant| invariant.check.is_none())
         {
             let names = own.names.iter().cloned().collect();
             workload
@@ -109,34 +112,39 @@ impl Loader<'_> {
         let read = self.read(raw.read.take(), &profile)?;
         let recovery = RecoveryTimes::of(&raw, &self.defaults, &target, subject.system().is_some());
         let (model, serving) = (self.model(raw.model.take(), &profile)?, target.serving(nodes));
+        let is_default = OmittedKeys {
+            clients: raw.clients.is_none(),
+            duration: raw.duration.is_none(),
+            rate: raw.rate.is_none(),
+            keys: raw.keys.is_none(),
+            faults: raw.faults.is_none() && raw.default_faults.is_none(),
+        };
+        let allowed_loss = checks::allowed_loss(document, &raw, &checks)?;
         Ok(Workload {
+            is_default,
             conditions: checks::conditions(&raw, &subject),
             overtime: recovery.overtime,
-            allowed_loss: checks::allowed_loss(document, &raw, &checks)?,
             name: raw.name.unwrap_or_else(|| stem(self.document.name)),
             about: raw.about.unwrap_or_default(),
             nodes: sizes[0],
             clients: clients[0],
             duration,
-            has_default_duration: raw.duration.is_none(),
             assumed_timeout: recovery.assumed_timeout,
             sampling: Sampling::CURRENT,
             every: every[0],
             keys: keys[0],
-            has_default_rate: raw.rate.is_none(),
-            has_default_keys: raw.keys.is_none(),
-            has_default_clients: raw.clients.is_none(),
-            has_default_faults: raw.faults.is_none() && raw.default_faults.is_none(),
             implied_faults,
             cold_keys: 0,
             hot_keys: hot,
             operations: operations[0].clone(),
-            timeouts: self.timeouts(&raw.timeouts)?,
+            policy: ClientPolicy {
+                timeouts: self.timeouts(&raw.timeouts)?,
+                retries: self.retries(raw.retries)?,
+                sticky: raw.sticky,
+            },
             modes: raw.modes.iter().copied().collect(),
             preemption: raw.preemption.unwrap_or_default(),
-            retries: self.retries(raw.retries)?,
             max_value_size: raw.max_value_size.map(|size| size.value.0),
-            sticky: raw.sticky,
             templates: Vec::new(),
             network: raw.network.params(),
             faults,
@@ -146,29 +154,32 @@ impl Loader<'_> {
             tour: self.ending("tour", raw.tour, scripted, serving, read)? == Some(true),
             calm: self.calm(raw.calm, duration)?,
             read,
-            recovery: recovery.usual,
             extends_defaults: recovery.extends_defaults,
             startup: recovery.startup,
             is_external: subject.system().is_some(),
             requested: raw.checks.into_iter().flatten().map(|check| check.value).collect(),
-            settle: raw
-                .settle
-                .map_or(default_settle(read, &checks, recovery.usual), |Time(nanos)| nanos),
             default_settle: raw.settle.is_none().then(|| own_settle(&subject, &checks)),
-            lease: checks::lease(document, raw.lease.as_ref(), &profile, &checks)?,
-            failover: raw.failover.map(|Time(nanos)| nanos),
-            leader_changes: raw.leader_changes,
-            messages_per_operation: raw.messages_per_operation,
-            logged_crashes: checks::logged_crashes(document, raw.logged_crashes)?,
-            invariants: checks::invariants(document, &raw.invariants)?,
             accepted: checks::accepted(document, raw.accept, raw.expect.is_some())?,
             expect: checks::expect(document, raw.expect, &checks, &target)?,
-            refusals: checks::refusals(document, raw.refusals, &model)?,
             allowed_warnings: checks::allowed_warnings(document, raw.allow_warnings)?,
+            oracle: Oracle {
+                recovery: recovery.usual,
+                settle: raw
+                    .settle
+                    .map_or(default_settle(read, &checks, recovery.usual), |Time(nanos)| nanos),
+                failover: raw.failover.map(|Time(nanos)| nanos),
+                lease: checks::lease(document, raw.lease.as_ref(), &profile, &checks)?,
+                allowed_loss,
+                leader_changes: raw.leader_changes,
+                messages_per_operation: raw.messages_per_operation,
+                logged_crashes: checks::logged_crashes(document, raw.logged_crashes)?,
+                invariants: checks::invariants(document, &raw.invariants)?,
+                refusals: checks::refusals(document, raw.refusals, &model)?,
+                checks,
+                model,
+            },
             diagnostics: BTreeSet::new(),
             variants: Arc::default(),
-            model,
-            checks,
             variety: if scripted { Vec::new() } else { variety(&subject, &target) },
             slow_variety: subject.hosted().map_or(&[], chaos_node::Target::slow_variety),
             profile,
@@ -262,7 +273,7 @@ impl Loader<'_> {
         if let Some(place) = of_cluster.into_iter().flatten().next().filter(|_| target.is_test()) {
             return Err(self.mistake(place, "a `test` has no cluster: remove this key".to_owned()));
         }
-        let has_templates = target.server.as_ref().is_some_and(|it| it.templates.is_some());
+        let has_templates = target.server().is_some_and(|it| it.templates.is_some());
         let places = [
             raw.clients.as_ref().filter(|_| !has_templates).map(|it| it.place),
             raw.rate.as_ref().filter(|_| !has_templates).map(|it| it.place),
@@ -314,7 +325,7 @@ impl Loader<'_> {
         if target.is_clientless() {
             return Ok((vec![0], self.hot_keys(hot, &[0])?));
         }
-        let has_one = target.server.as_ref().is_some_and(|server| server.has_one_key());
+        let has_one = target.server().is_some_and(|server| server.has_one_key());
         // The next write repairs a cache that missed one, so some keys must get their last write during a fault.
         if checks.contains(&Property::EVENTUAL) && !has_one && written.is_none() && hot.is_none() {
             return Ok((vec![30], Some(3)));
@@ -377,8 +388,7 @@ impl Loader<'_> {
         nodes: u16,
     ) -> Result<(), Diagnostic> {
         let name = upgrade::KIND.name;
-        let can =
-            |node| target.server.as_ref().is_some_and(|server| server.exposes(NodeId(node), name));
+        let can = |node| target.server().is_some_and(|server| server.exposes(NodeId(node), name));
         let message = match (faults.iter().any(|fault| fault.kind == name), (1..=nodes).any(can)) {
             (true, false) => {
                 "the fault `upgrade` needs the new version: add `upgrade:` beside `run:`, `image:` or `compose:`"
@@ -595,7 +605,7 @@ fn profile(subject: &Subject) -> Profile {
 /// The options that seeds sample because the workload does not set them.
 fn variety(subject: &Subject, target: &TargetPlan) -> OptionValues {
     // A program of the user's may be older than an option, or have none of them.
-    let mut variety = if target.program.is_none() { subject.variety() } else { Vec::new() };
+    let mut variety = if target.program().is_none() { subject.variety() } else { Vec::new() };
     variety.retain(|(key, _)| !target.options.0.contains_key(key));
     variety
 }
@@ -629,7 +639,7 @@ fn implied_faults(raw: &File, target: &TargetPlan, nodes: u16) -> Vec<&'static s
         _ => return Vec::new(),
     };
     // The services of a Compose project lose their names in every kill.
-    if nodes > 1 && target.server.is_some() && !target.names().are_services() {
+    if nodes > 1 && target.server().is_some() && !target.names().are_services() {
         kinds.push(vanish::KIND.name);
     }
     kinds

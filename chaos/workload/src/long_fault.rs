@@ -34,7 +34,7 @@ pub(super) fn lengthen(workload: &Workload, seed: u64, faults: &mut Vec<Sampled<
     if rng.chance(SHARE) {
         // In a run of fixed length the first one has the most room.
         let chosen =
-            if workload.has_default_duration { rng.pick(&candidates) } else { candidates.first() };
+            if workload.is_default.duration { rng.pick(&candidates) } else { candidates.first() };
         let Some(&chosen) = chosen else { return growth };
         // From half of the timeout to three times it, shorter times more often.
         let wanted = timeout * rng.within(100..=300) / (100 << rng.below(2));
@@ -62,7 +62,7 @@ fn stretch(
     let quiet = faults[..chosen].iter().map(|it| it.planned.at + it.planned.lasts + GAP).max();
     let (end, long) = (end(workload) + grown, &mut faults[chosen].planned);
     let wait = quiet.unwrap_or_default().saturating_sub(long.at);
-    let room = match workload.has_default_duration {
+    let room = match workload.is_default.duration {
         true => (workload.every * MOST_OPERATIONS).saturating_sub(workload.duration + grown),
         false => end.saturating_sub(long.at),
     };
@@ -72,7 +72,7 @@ fn stretch(
     }
     (long.at, long.lasts) = (long.at + wait, lasts);
     let postponed = wait + lasts;
-    let growth = if workload.has_default_duration { postponed } else { Nanos::ZERO };
+    let growth = if workload.is_default.duration { postponed } else { Nanos::ZERO };
     let end = end + growth;
     for Sampled { planned, .. } in &mut faults[chosen + 1..] {
         planned.at += postponed;
@@ -118,7 +118,7 @@ mod tests {
 
     fn longer_than(seconds: u64, text: &str) -> usize {
         let is_long =
-            |plan: &&Plan| plan.faults.iter().any(|it| it.lasts > Nanos::from_secs(seconds));
+            |plan: &&Plan| plan.faults().iter().any(|it| it.lasts > Nanos::from_secs(seconds));
         plans(text).iter().filter(is_long).count()
     }
 
@@ -133,7 +133,7 @@ mod tests {
     fn the_lengths_of_faults_have_no_hole() {
         let plans = plans("target: raft\nrate: 2/s\nrecovery: 15s");
         let mut lengths: Vec<_> =
-            plans.iter().flat_map(|it| &it.faults).map(|it| it.lasts).collect();
+            plans.iter().flat_map(|it| it.faults()).map(|it| it.lasts).collect();
         lengths.retain(|length| *length > Nanos::from_millis(10));
         lengths.sort_unstable();
         assert!(lengths.windows(2).all(|pair| pair[1] < pair[0] * 5 / 4), "{lengths:?}");
@@ -146,25 +146,25 @@ mod tests {
         let fixed = format!("{SLOW}\nduration: 4s\ncalm: 1s");
         assert!(longer_than(2, &fixed) > 15);
         for plan in plans(&fixed) {
-            assert_eq!(plan.duration, Nanos::from_secs(4));
-            assert!(plan.faults.iter().all(|it| it.at + it.lasts <= Nanos::from_secs(3)));
+            assert_eq!(plan.schedule.duration, Nanos::from_secs(4));
+            assert!(plan.faults().iter().all(|it| it.at + it.lasts <= Nanos::from_secs(3)));
         }
     }
 
     #[test]
     fn no_fault_overlaps_a_long_one_and_clients_keep_working() {
         for plan in plans(SLOW) {
-            let Some(long) = plan.faults.iter().find(|it| it.lasts > Nanos::from_secs(2)) else {
+            let Some(long) = plan.faults().iter().find(|it| it.lasts > Nanos::from_secs(2)) else {
                 continue;
             };
             let end = long.at + long.lasts;
             assert!(
-                plan.faults
+                plan.faults()
                     .iter()
                     .all(|it| it == long || it.at + it.lasts < long.at || it.at >= end)
             );
-            let late = plan.duration - Nanos::from_millis(100);
-            assert!(plan.clients.iter().flat_map(|it| &it.operations).any(|it| it.at > late));
+            let late = plan.schedule.duration - Nanos::from_millis(100);
+            assert!(plan.load.clients.iter().flat_map(|it| &it.operations).any(|it| it.at > late));
         }
     }
 }

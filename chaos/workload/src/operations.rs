@@ -27,19 +27,19 @@ const SLOWDOWN: u64 = 100;
 impl Workload {
     /// The user's own rules may depend on the number of keys.
     fn may_have_cold_keys(&self) -> bool {
-        let has_rules =
-            !self.refusals.is_empty() || self.invariants.iter().any(|it| it.check.is_some());
-        self.has_default_keys && self.keys > 1 && self.hot_keys.is_none() && !has_rules
+        let has_rules = !self.oracle.refusals.is_empty()
+            || self.oracle.invariants.iter().any(|it| it.check.is_some());
+        self.is_default.keys && self.keys > 1 && self.hot_keys.is_none() && !has_rules
     }
 
     /// Whether its checks assume the load and the density of faults that it states.
     pub fn checks_rates(&self) -> bool {
-        self.checks.iter().any(|check| check.has(Trait::LimitsRate))
+        self.oracle.checks.iter().any(|check| check.has(Trait::LimitsRate))
     }
 
     /// The operation that overwrites a key, if runs may have cold keys. Other models forget no write.
     pub fn cold_write(&self) -> Option<&'static Operation> {
-        if !self.may_have_cold_keys() || Some(&*self.model) != KEY_VALUE.model {
+        if !self.may_have_cold_keys() || Some(&*self.oracle.model) != KEY_VALUE.model {
             return None;
         }
         let mut used = self.operations.iter().filter(|(_, weight)| *weight > 0).map(|it| it.0);
@@ -80,7 +80,7 @@ impl Workload {
     pub(super) fn final_read(&self) -> &'static str {
         let mut used = self.operations.iter().filter(|(_, weight)| *weight > 0);
         if !self.sampling.reads_in_transactions()
-            || self.checks.iter().any(|check| check.has(Trait::ComparesData))
+            || self.oracle.checks.iter().any(|check| check.has(Trait::ComparesData))
         {
             return self.read.f;
         }
@@ -125,7 +125,7 @@ impl<'a> Generator<'a> {
         )
         .above(Numbers::of(&workload.script).highest());
         // Other targets keep the plans of their seeds. Their failed writes and appends cause mismatches.
-        if workload.target.server.is_some() && workload.sampling.has_stale_comparisons() {
+        if workload.target.server().is_some() && workload.sampling.has_stale_comparisons() {
             values.include_stale();
         }
         let cold_keys = match workload.cold_keys {
@@ -199,8 +199,7 @@ pub(super) fn clients(workload: &Workload, faults: &[PlannedFault], seed: u64) -
         return Vec::new();
     }
     let (rng, mut generator) = (&mut Rng::stream(seed, "operations"), Generator::new(workload));
-    let slows_down =
-        workload.varies_load() && workload.has_default_rate && !workload.checks_rates();
+    let slows_down = workload.varies_load() && workload.is_default.rate && !workload.checks_rates();
     let is_long = |fault: &&PlannedFault| slows_down && fault.lasts > workload.every * SLOWDOWN;
     let mut long = faults.iter().filter(is_long).peekable();
     let mut at = Nanos::ZERO;
@@ -236,8 +235,9 @@ mod tests {
 
     #[test]
     fn runs_vary_their_keys_unless_the_workload_states_them() {
-        let counts =
-            |keys| -> BTreeSet<_> { plans(keys).iter().map(|it| it.final_reads.len()).collect() };
+        let counts = |keys| -> BTreeSet<_> {
+            plans(keys).iter().map(|it| it.load.final_reads.len()).collect()
+        };
         assert_eq!(counts(""), [3, 15, 43].into());
         for keys in ["keys: 3", "swarm: false", "operations: { get: 1, append: 1 }"] {
             assert_eq!(counts(keys), [3].into(), "{keys}");
@@ -248,8 +248,8 @@ mod tests {
     fn a_cold_key_is_written_at_most_once() {
         let mut writes = BTreeSet::new();
         for plan in plans("") {
-            for key in &plan.final_reads[3..] {
-                let all = plan.clients.iter().flat_map(|it| &it.operations);
+            for key in &plan.load.final_reads[3..] {
+                let all = plan.load.clients.iter().flat_map(|it| &it.operations);
                 writes.insert(all.filter(|it| it.op.key == *key).count());
             }
         }
@@ -260,9 +260,9 @@ mod tests {
     fn clients_slow_down_in_a_long_fault_unless_the_workload_states_their_rate() {
         let rate = |keys: &str| {
             let plans = plans(&format!("recovery: 10s\n{keys}"));
-            let longest = plans.iter().max_by_key(|plan| plan.duration).unwrap();
+            let longest = plans.iter().max_by_key(|plan| plan.schedule.duration).unwrap();
             chaos_plan::plan::Size::of(longest).operations as u64 * 1000
-                / longest.duration.as_millis()
+                / longest.schedule.duration.as_millis()
         };
         assert!(rate("") < 60 && rate("rate: 150/s") > 140);
     }

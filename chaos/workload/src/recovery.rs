@@ -30,10 +30,10 @@ impl RecoveryTimes {
         let expects_lateness =
             file.expect.as_ref().is_some_and(|property| property.value.definition().timed);
         // chaos knows the timeouts of the protocols that it hosts.
-        let may_be_slow = target.server.is_some() || (is_external && !has_deadline);
+        let may_be_slow = target.server().is_some() || (is_external && !has_deadline);
         RecoveryTimes {
             usual,
-            extends_defaults: target.server.is_none() && !is_external && !expects_lateness,
+            extends_defaults: target.server().is_none() && !is_external && !expects_lateness,
             overtime: (may_be_slow && !target.is_test() && !expects_lateness)
                 .then_some(Overtime { limit: Overtime::LIMIT, has_deadline }),
             assumed_timeout: match defaults.timeout {

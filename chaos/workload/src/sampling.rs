@@ -4,7 +4,7 @@
 //! version: it asks whether the rules have a feature.
 
 use super::{Workload, draw};
-use chaos_plan::plan::{Plan, RULES};
+use chaos_plan::plan::{Plan, Rules};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -36,9 +36,9 @@ impl Sampling {
         *self == Sampling::V1
     }
 
-    /// The [`RULES`] by which its plans are executed.
-    pub(super) fn rules(self) -> u32 {
-        if self >= Sampling::V8 { RULES } else { 1 }
+    /// The rules by which its plans are executed.
+    pub(super) fn rules(self) -> Rules {
+        if self >= Sampling::V8 { Rules::CURRENT } else { Rules(1) }
     }
 
     /// Whether victims are eligible, and at most one run in ten is fault-free.

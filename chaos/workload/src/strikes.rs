@@ -61,7 +61,7 @@ pub(super) fn plan(workload: &Workload, seed: u64) -> Vec<Sampled<'_>> {
             let mut planned = strikes(workload, &varied, first, &mut rng);
             if workload.swarm {
                 let times = lateness(&mut Rng::stream(seed, &format!("lateness {index}")));
-                let most = (workload.settle + workload.recovery) / LATEST;
+                let most = (workload.oracle.settle + workload.oracle.recovery) / LATEST;
                 planned.iter_mut().for_each(|planned| planned.fault.delay(times, most));
             }
             faults.extend(planned.into_iter().map(|planned| Sampled { source, planned }));
@@ -103,7 +103,7 @@ fn ensure_one<'a>(workload: &'a Workload, faults: &mut Vec<Sampled<'a>>, rng: &m
 
 /// The nodes whose roles allow a fault.
 fn eligible(workload: &Workload, source: &Source) -> Vec<NodeId> {
-    let server = workload.target.server.as_ref();
+    let server = workload.target.server();
     let allows = |node: &NodeId| server.is_none_or(|server| server.exposes(*node, source.kind));
     (1..=workload.nodes).map(NodeId).filter(allows).collect()
 }
@@ -179,7 +179,7 @@ fn moment(workload: &Workload, when: Option<When>, rng: &mut Rng) -> Moment {
         AT_EITHER..AT_EVENTS => When::AnyEvent,
         _ => When::Anytime,
     };
-    let drawn = match (&workload.target.server, drawn) {
+    let drawn = match (workload.target.server(), drawn) {
         (_, drawn) if !workload.sampling.awaits_possible_events() => drawn,
         // No key says that a node of the user's is a candidate.
         (Some(_), When::Election) => When::Anytime,

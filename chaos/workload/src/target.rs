@@ -4,6 +4,7 @@ use super::defaults::Defaults;
 use chaos_node::{ConfigError, KEY_VALUE, Nanos, Options, SUBMIT, Value};
 use chaos_plan::notation::units::{Bytes, OneOf, Time};
 use chaos_plan::notation::{Diagnostic, Document, Location, Spanned, Tree, did_you_mean};
+use chaos_plan::plan::System;
 use chaos_plan::plan::members::{FirstBoot, LocalPorts, NodeNames, Peers};
 use chaos_plan::plan::own::OwnOperations;
 use chaos_plan::plan::server::{
@@ -391,10 +392,14 @@ impl TargetReader<'_> {
         let choices = raw.options.iter().map(|(key, value)| self.choice(key, value));
         let choices = choices.collect::<Result<Vec<_>, _>>()?;
         let first = choices.iter().map(|(key, values)| (key.clone(), values[0].clone()));
+        let system = match (server, &raw.program) {
+            (Some(server), _) => System::Server(Box::new(server)),
+            (None, Some(program)) => System::Program(program.value.clone()),
+            (None, None) => System::Known,
+        };
         let plan = TargetPlan {
             name,
-            server,
-            program: raw.program.as_ref().map(|program| program.value.clone()),
+            system,
             mutant: raw.mutant.as_ref().map(|mutant| mutant.value.clone()),
             options: Options(first.collect()),
         };
@@ -408,7 +413,7 @@ impl TargetReader<'_> {
         // The target checks its own settings.
         for plan in one_at_a_time(&plan, &choices) {
             for nodes in sizes {
-                if let Some(listed) = plan.server.as_ref().and_then(ServerPlan::listed_nodes)
+                if let Some(listed) = plan.server().and_then(ServerPlan::listed_nodes)
                     && listed != usize::from(*nodes)
                 {
                     let list = raw.place_of("localhost").or(raw.place_of("names")).unwrap_or(place);

@@ -12,8 +12,8 @@ use std::collections::BTreeSet;
 
 /// For the user's server, phrases such as "expiry (`lease`)".
 pub fn unchecked(workload: &Workload) -> Vec<String> {
-    let Some(server) = &workload.target.server else { return Vec::new() };
-    let checks = |property| workload.checks.contains(&property);
+    let Some(server) = workload.target.server() else { return Vec::new() };
+    let checks = |property| workload.oracle.checks.contains(&property);
     let replicas = workload.target.serving(workload.nodes);
     let has_clients = !workload.target.is_clientless();
     let (mut all, mut optional) = (Vec::new(), Vec::new());
@@ -27,7 +27,7 @@ pub fn unchecked(workload: &Workload) -> Vec<String> {
     } else if has_clients && replicas > 1 && !workload.read.own_state {
         all.push("elections, if it has any (`leader` and `steps_down`)");
     }
-    if checks(Property::MUTUAL_EXCLUSION) && workload.lease.is_none() {
+    if checks(Property::MUTUAL_EXCLUSION) && workload.oracle.lease.is_none() {
         all.push("the expiry of locks (`lease`)");
     }
     if has_clients && replicas >= 3 && !checks(Property::AVAILABILITY) {
@@ -64,11 +64,12 @@ pub fn possible_gaps(workload: &Workload) -> BTreeSet<Diagnostic> {
         return gaps;
     }
     let (server, nodes) =
-        (workload.target.server.as_ref(), workload.sizes().into_iter().min().unwrap_or(1));
-    let asks_each_node = workload.read.own_state || workload.checks.contains(&Property::EVENTUAL);
+        (workload.target.server(), workload.sizes().into_iter().min().unwrap_or(1));
+    let asks_each_node =
+        workload.read.own_state || workload.oracle.checks.contains(&Property::EVENTUAL);
     let stores = workload.profile.write.is_some();
     let are_replicas = stores && !asks_each_node && server.is_some_and(|it| it.roles.len() <= 1);
-    let elects = workload.checks.contains(&Property::ELECTION_SAFETY)
+    let elects = workload.oracle.checks.contains(&Property::ELECTION_SAFETY)
         || server.is_some_and(|it| it.reports_leaders());
     if nodes >= 2 && (elects || (are_replicas && !workload.target.hides_serving_node())) {
         gaps.insert(Diagnostic::NoFailover);

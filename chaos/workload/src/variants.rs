@@ -5,6 +5,7 @@
 use super::Workload;
 use super::draw::weighted;
 use super::file::{File, TimeoutsFile};
+use crate::OmittedKeys;
 use chaos_check::check::PropertySchema;
 use chaos_node::{Rng, Value};
 use chaos_plan::faults::{FaultFile, Source};
@@ -112,18 +113,20 @@ pub(super) fn sample(workload: &Workload, rng: &mut Rng) -> Workload {
         return sampled;
     }
     let Variant { skip_checks, workload: own, .. } = weighted(&variants, rng);
-    sampled.checks.retain(|check| !skip_checks.contains(check));
+    sampled.oracle.checks.retain(|check| !skip_checks.contains(check));
     // A tour turns it off.
-    sampled.checks.retain(|check| *check != Property::HEALTH || own.checks.contains(check));
+    sampled
+        .oracle
+        .checks
+        .retain(|check| *check != Property::HEALTH || own.oracle.checks.contains(check));
     sampled.target.options.clone_from(&own.target.options);
+    sampled.policy.timeouts = own.policy.timeouts;
+    let OmittedKeys { clients, faults, .. } = sampled.is_default;
     Workload {
         choices: own.choices.clone(),
         variety: own.variety.clone(),
         duration: own.duration,
-        has_default_duration: own.has_default_duration,
-        has_default_rate: own.has_default_rate,
-        has_default_keys: own.has_default_keys,
-        timeouts: own.timeouts,
+        is_default: OmittedKeys { clients, faults, ..own.is_default },
         faults: own.faults.clone(),
         script: own.script.clone(),
         tour: own.tour,
@@ -149,7 +152,7 @@ mod tests {
         let workload = load("w.yaml", &format!("{BASE}{text}"), &crate::test_targets()).unwrap();
         assert_eq!(workload.sizes(), [3, 5]);
         let plans = (0..20).map(|seed| draw::plan(&workload, seed));
-        let shapes = plans.map(|it| (it.nodes, it.final_reads.len(), it.tour.is_empty()));
+        let shapes = plans.map(|it| (it.nodes, it.load.final_reads.len(), it.tour().is_empty()));
         assert_eq!(shapes.collect::<BTreeSet<_>>(), [(3, 1, false), (5, 3, true)].into());
     }
 
@@ -159,17 +162,17 @@ mod tests {
         let varied = load("w.yaml", &format!("{BASE}{VARIANTS}"), &crate::test_targets()).unwrap();
         assert!(varied.fault_names().iter().eq(["kill", "pause"]));
         let plans = (0..200).map(|seed| draw::plan(&varied, seed));
-        let changed: Vec<Plan> = plans.filter(|it| *it != draw::plan(&plain, it.seed)).collect();
+        let changed: Vec<Plan> = plans.filter(|it| *it != draw::plan(&plain, it.id.seed)).collect();
         assert!((30..=70).contains(&changed.len()), "{}", changed.len());
         for plan in changed {
             assert_eq!(
-                (plan.duration, &plan.target.options.0["members"]),
+                (plan.schedule.duration, &plan.target.options.0["members"]),
                 (Nanos::from_secs(1), &Value::Int(3))
             );
-            assert!(plan.faults.iter().all(|planned| planned.fault.kind() == "pause"));
-            assert!(plan.checks.iter().all(|check| check.name() != "availability"));
-            let saved = draw::plan(&plain, plan.seed);
-            assert_eq!(draw::saved_plan(&varied, plan.seed, &saved.fingerprint()), Some(saved));
+            assert!(plan.faults().iter().all(|planned| planned.fault.kind() == "pause"));
+            assert!(plan.oracle.checks.iter().all(|check| check.name() != "availability"));
+            let saved = draw::plan(&plain, plan.id.seed);
+            assert_eq!(draw::saved_plan(&varied, plan.id.seed, &saved.fingerprint()), Some(saved));
         }
     }
 }

@@ -188,7 +188,7 @@ const IMAGES: &str = "pinned";
 
 /// None unless chaos builds the test programs.
 fn built_test(target: &TargetPlan) -> Option<&TestPlan> {
-    target.server.as_ref()?.test.as_ref().filter(|test| !test.built_by.is_empty())
+    target.server()?.test.as_ref().filter(|test| !test.built_by.is_empty())
 }
 
 /// Go compiles such a file only into a test program.

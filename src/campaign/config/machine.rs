@@ -117,7 +117,7 @@ impl MachineOptions {
 
     /// The options with which a workload and a seed get the machine of this plan.
     pub fn of_replay(&self, plan: &Plan) -> MachineOptions {
-        let Some(machine) = &plan.machine else { return MachineOptions::default() };
+        let Some(machine) = &plan.exact.machine else { return MachineOptions::default() };
         let is_implied = self.date.is_some()
             || (!plan.target.has_user_files()
                 && machine.ordinary_start == Date::UNNAMED.next_noon());

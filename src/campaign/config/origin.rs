@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf, absolute};
 pub fn here(workloads: &[Workload]) -> Option<String> {
     let is_needed = workloads
         .iter()
-        .any(|workload| has_commands(&workload.target) || !workload.invariants.is_empty());
+        .any(|workload| has_commands(&workload.target) || !workload.oracle.invariants.is_empty());
     env::current_dir().ok().filter(|_| is_needed).map(|here| here.display().to_string())
 }
 
@@ -72,9 +72,11 @@ pub fn enter_for(
 
 /// The commands of a target, and its Compose files.
 pub(super) fn commands(target: &TargetPlan) -> impl Iterator<Item = &String> {
-    let commands = target.server.iter().flat_map(|server| server.commands());
-    let projects = target.server.iter().filter_map(|server| server.compose.as_ref());
-    commands.chain(target.program.iter().flatten()).chain(projects.flat_map(|it| &it.files))
+    let commands = target.server().into_iter().flat_map(|server| server.commands());
+    let projects = target.server().into_iter().filter_map(|server| server.compose.as_ref());
+    commands
+        .chain(target.program().unwrap_or_default().iter())
+        .chain(projects.flat_map(|it| &it.files))
 }
 
 /// The parts of a command that may name a file.

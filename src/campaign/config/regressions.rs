@@ -14,7 +14,7 @@ use anyhow::anyhow;
 use chaos::check::Property;
 use chaos::diagnostic::Diagnostic;
 use chaos::finding;
-use chaos::plan::{Baseline, Plan, TargetPlan};
+use chaos::plan::{Plan, TargetPlan};
 use chaos::targets::Targets;
 use chaos::workload::{Workload, draw};
 use chaos::world::WorldKind;
@@ -95,58 +95,40 @@ pub fn plan(saved: &Regression, workload: &Workload) -> Option<Plan> {
     let Some(stored) = &saved.stored else {
         return draw::saved_plan(workload, saved.seed, &saved.plan);
     };
-    let (old, mut new) = (Plan::clone(&stored.0), draw::plan(workload, stored.0.seed));
-    let target = present_target(&old, &new, workload).filter(|_| old.id() == saved.seed)?;
+    let (old, mut new) = (Plan::clone(&stored.0), draw::plan(workload, stored.0.id.seed));
+    let target = present_target(&old, &new, workload).filter(|_| old.run_id() == saved.seed)?;
     if !workload.variants.is_empty() {
-        new.timeouts = old.timeouts;
-        new.checks = workload.checks.iter().copied().filter(|it| old.checks.contains(it)).collect();
+        new.load.policy.timeouts = old.load.policy.timeouts;
+        new.oracle.checks = workload
+            .oracle
+            .checks
+            .iter()
+            .copied()
+            .filter(|it| old.oracle.checks.contains(it))
+            .collect();
     }
     // Earlier releases checked locks for linearizability, which the saved failure names.
     if saved.kind.property() == Some(Property::LINEARIZABLE)
-        && new.lease.is_none()
-        && !new.checks.contains(&Property::LINEARIZABLE)
+        && new.oracle.lease.is_none()
+        && !new.oracle.checks.contains(&Property::LINEARIZABLE)
     {
-        new.checks = new.checks.into_iter().map(Property::predecessor).collect();
+        new.oracle.checks = new.oracle.checks.into_iter().map(Property::predecessor).collect();
     }
     let only_test = old.only_test();
-    let mut plan = Plan {
-        workload: new.workload,
-        template: if new.target.has_test_command() { new.template } else { old.template },
-        target,
-        baseline: Baseline {
-            startup: new.baseline.startup,
-            ends_at_violation: old.baseline.ends_at_violation && new.baseline.ends_at_violation,
-            awaits_convergence: new.baseline.awaits_convergence,
-            // A plan that was saved without overtime keeps its deadline.
-            overtime: old.baseline.overtime.and(new.baseline.overtime),
-            whole_wait: None,
-            ..old.baseline
-        },
-        recovery: new.recovery,
-        settle: new.settle,
-        failover: new.failover,
-        lease: new.lease,
-        allowed_loss: new.allowed_loss,
-        timeouts: new.timeouts,
-        retries: new.retries,
-        sticky: new.sticky,
-        leader_changes: new.leader_changes,
-        messages_per_operation: new.messages_per_operation,
-        checks: new.checks,
-        logged_crashes: new.logged_crashes,
-        invariants: new.invariants,
-        refusals: new.refusals,
-        ..old
-    };
+    let mut plan = Plan { target, oracle: new.oracle, ..old };
+    (plan.id.workload, plan.load.policy) = (new.id.workload, new.load.policy);
+    plan.schedule.wait = plan.schedule.wait.updated(new.schedule.wait);
+    if new.target.has_test_command() {
+        plan.load.template = new.load.template;
+    }
     plan.select_test(only_test);
     Some(plan)
 }
 
 /// The target of `new`, which is a plan of the present workload, for an old plan. None if that does not fit it.
 pub(super) fn present_target(old: &Plan, new: &Plan, workload: &Workload) -> Option<TargetPlan> {
-    let has_roles = new.target.server.as_ref().is_some_and(|it| !it.roles.is_empty());
-    let fits = (&old.target.name, &old.model, old.version)
-        == (&new.target.name, &new.model, new.version)
+    let has_roles = new.target.server().is_some_and(|it| !it.roles.is_empty());
+    let fits = (&old.target.name, &old.oracle.model) == (&new.target.name, &new.oracle.model)
         && (!has_roles || old.nodes == new.nodes);
     // Shrinking changes the seed, which would sample other options and another variant.
     let mut options = old.target.options.clone();
@@ -178,7 +160,7 @@ pub fn keep(
         workload: workload.name.clone(),
         world,
         mutant: plan.target.mutant.clone().filter(|_| plan.target.mutant != workload.target.mutant),
-        seed: plan.seed,
+        seed: plan.id.seed,
         boot: None,
         machine: None,
         plan: plan.fingerprint(),

@@ -31,9 +31,9 @@ pub fn eventful_seed(workloads: &[Workload], first: u64) -> u64 {
 /// event, which may never come.
 fn shortfall(workload: &Workload, seed: u64) -> usize {
     let (plan, all) = (draw::plan(workload, seed), workload.fault_names());
-    let kinds: BTreeSet<_> = plan.faults.iter().map(|planned| planned.fault.kind()).collect();
+    let kinds: BTreeSet<_> = plan.faults().iter().map(|planned| planned.fault.kind()).collect();
     let certain =
-        Vec::from_iter(plan.faults.iter().filter(|planned| planned.when == Moment::Anytime));
+        Vec::from_iter(plan.faults().iter().filter(|planned| planned.when == Moment::Anytime));
     let lacks_restart = !certain.iter().any(|planned| planned.fault.kills());
     let penalties =
         usize::from(lacks_restart && workload.may_kill()) + 2 * usize::from(certain.is_empty());
@@ -55,7 +55,11 @@ mod tests {
                 let plan = draw::plan(&workloads[0], eventful_seed(&workloads, first * first));
                 let execution = chaos::world::sim::execute(&plan, &targets);
                 let faults = chaos::faults::before_drill(&execution);
-                assert!(faults.iter().any(|fault| fault.effect.is_some()), "{name} {}", plan.seed);
+                assert!(
+                    faults.iter().any(|fault| fault.effect.is_some()),
+                    "{name} {}",
+                    plan.id.seed
+                );
             }
         }
     }

@@ -34,16 +34,16 @@ fn fault_names(workload: &Workload, options: &CampaignOptions) -> BTreeSet<Strin
 /// The only workload of a replay. It expects no violation, because a replay asks whether one reproduces.
 fn replayed(plan: &Plan) -> WorkloadStart {
     WorkloadStart {
-        name: plan.workload.clone(),
+        name: plan.id.workload.clone(),
         target: plan.target.name.clone(),
         nodes: BTreeSet::from([plan.nodes]),
         mutant: plan.target.mutant.clone(),
         faults: (plan.all_faults().map(|fault| fault.kind()))
-            .chain(plan.script.iter().filter_map(|step| step.act.fault_kind()))
+            .chain(plan.script().iter().filter_map(|step| step.act.fault_kind()))
             .map(str::to_owned)
             .collect(),
         clientless: plan.target.is_clientless()
-            && plan.template.is_none()
+            && plan.load.template.is_none()
             && !plan.target.is_election(),
         test: plan.target.is_test(),
         ..WorkloadStart::default()
@@ -67,7 +67,7 @@ impl Source {
                         && !own.target.is_test()
                         && !own.target.is_election()
                         && own.templates.is_empty()
-                        && !own.checks.contains(&Property::SUITE),
+                        && !own.oracle.checks.contains(&Property::SUITE),
                     needs_effect: own.script.is_empty() && own.sampling.needs_effect(),
                     has_only_steps: !own.script.is_empty() && own.clients == 0,
                     test: own.target.is_test(),
@@ -145,7 +145,7 @@ impl Source {
     /// The seed that a replay of the plan needs on its command line.
     pub fn seed_of(&self, plan: &Plan, options: &CampaignOptions) -> Option<u64> {
         match self {
-            Source::Search(_) => Some(plan.seed),
+            Source::Search(_) => Some(plan.id.seed),
             Source::Replay(_) | Source::Verification(..) => options.seed,
         }
     }

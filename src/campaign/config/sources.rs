@@ -204,7 +204,7 @@ impl Sources {
     /// One hash of a user's project and target, for a regression.
     pub fn digest(target: &TargetPlan) -> Option<String> {
         let sources = target.has_user_files().then(|| Sources::of_project(target, None))??;
-        let all = serde_json::to_vec(&(sources, &target.server, &target.program)).ok()?;
+        let all = serde_json::to_vec(&(sources, target.server(), target.program())).ok()?;
         Some(format!("{:016x}", fnv1a(&all)))
     }
 

@@ -75,7 +75,8 @@ impl Spec {
     fn regression_claim(&self, plan: &Plan, workloads: &[Workload]) -> Option<(String, Claim)> {
         let unchanged = self.start.regressions().iter().filter(|tried| !tried.changed);
         let mut all = unchanged.map(|tried| &tried.regression);
-        let saved = all.find(|saved| saved.seed == plan.id() && saved.workload == plan.workload)?;
+        let saved =
+            all.find(|saved| saved.seed == plan.run_id() && saved.workload == plan.id.workload)?;
         let (title, signature, before, mut witnesses) = match &saved.finding {
             Some(found) => {
                 (found.title.clone(), found.signature(), found.before, found.witnesses.clone())
@@ -88,15 +89,15 @@ impl Spec {
             ),
         };
         if witnesses.is_empty() && signature.property() == Some(chaos::check::Property::TESTS) {
-            witnesses.extend(plan.focus.as_deref().and_then(Witness::of_failed_command));
+            witnesses.extend(plan.load.focus.as_deref().and_then(Witness::of_failed_command));
         }
         let (workload, effort) =
-            (&workloads[self.start.position(&plan.workload)], Effort::REGRESSION);
+            (&workloads[self.start.position(&plan.id.workload)], Effort::REGRESSION);
         let original = regressions::original(saved, workload);
         let originals =
             Vec::from_iter(original.map(|plan| self.options.world.machine.restore(plan, None)));
         let new_run = |number| {
-            let seed = vary::seed(plan.seed, &format!("new run {number}"));
+            let seed = vary::seed(plan.id.seed, &format!("new run {number}"));
             self.options.world.assign_boot(draw::plan(workload, seed), number)
         };
         let new_runs = (0..REGRESSION_SEEDS).map(new_run).collect();
@@ -128,8 +129,8 @@ impl Spec {
         }
         let mut plan =
             self.plan(self.start.turn(&run.workload, run.seed)).with_saved_boot(run.boot);
-        plan.machine.clone_from(&run.machine);
-        plan.baseline.observe = run.observed.unwrap_or_default();
+        plan.exact.machine.clone_from(&run.machine);
+        plan.schedule.start.observe = run.observed.unwrap_or_default();
         Some(plan)
     }
 
@@ -158,7 +159,7 @@ impl Spec {
                     // No file gives this plan, so it has to be stored.
                     let lineage =
                         Some(Lineage { id, strategy: "new run".to_owned(), parent: None });
-                    self.assign_boot(Plan { lineage, ..draw::plan(workload, id) }, turn)
+                    self.assign_boot(draw::plan(workload, id).with_lineage(lineage), turn)
                 }
                 _ => Plan::clone(plan),
             },

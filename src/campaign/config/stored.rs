@@ -70,7 +70,7 @@ impl SavedOptions {
     /// Remembers the Compose projects of the loaded workloads, so that they load without their files.
     pub fn keep_projects(&mut self, loaded: &[Workload], targets: &Targets) -> Result<(), Failure> {
         for (text, workload) in self.workloads.iter_mut().zip(loaded) {
-            let compose = workload.target.server.as_ref().and_then(|server| server.compose.clone());
+            let compose = workload.target.server().and_then(|server| server.compose.clone());
             if let (Some(compose), None) = (compose, &text.project) {
                 // Its paths start at the working directory by now.
                 let project = targets.project("", ComposePlan { published: Vec::new(), ..compose });
@@ -84,7 +84,7 @@ impl SavedOptions {
     pub fn pin(&mut self, loaded: &mut [Workload]) -> Result<(), Failure> {
         for (text, workload) in self.workloads.iter_mut().zip(loaded) {
             platform::complete(workload, &self.options.world, &self.options.out)?;
-            text.pinned = workload.target.server.as_ref().and_then(|server| server.pinned.clone());
+            text.pinned = workload.target.server().and_then(|server| server.pinned.clone());
         }
         Ok(())
     }

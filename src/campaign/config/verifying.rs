@@ -62,7 +62,8 @@ impl Merged {
     fn around(folder: &Path, plan: &Plan, targets: &Targets) -> Result<Option<Merged>, Failure> {
         let folder = folder.canonicalize().unwrap_or_default();
         let campaigns = folder.ancestors().filter(|above| is_campaign(above));
-        let mut all = campaigns.filter_map(|above| description(above, &plan.workload).transpose());
+        let mut all =
+            campaigns.filter_map(|above| description(above, &plan.id.workload).transpose());
         let Some(saved) = all.next().transpose()? else { return Ok(None) };
         let mut merged =
             Merged { saved, has_new_target: false, accepted: BTreeMap::new(), remark: None };
@@ -135,12 +136,12 @@ pub fn with_present_target(
     let workload = merged
         .load(targets)
         .map_err(|(Failure::Usage(why) | Failure::Unavailable(why))| unfit(&why.to_string()))?;
-    let new = draw::plan(&workload, plan.seed);
+    let new = draw::plan(&workload, plan.id.seed);
     plan.target = regressions::present_target(&plan, &new, &workload)
         .ok_or_else(|| unfit("it has another system, API or number of nodes"))?;
     if plan.target.has_test_command() {
         let only_test = plan.only_test();
-        plan.template = new.template;
+        plan.load.template = new.load.template;
         plan.select_test(only_test);
     }
     plan.check(targets).map_err(|why| unfit(&why))?;
@@ -160,8 +161,8 @@ pub struct NewRuns {
 
 fn needs_list(counterexample: &Plan, originals: &[Plan]) -> bool {
     let is_listed = |plan: &Plan| {
-        plan.max_value_size > 0
-            || plan.lineage.as_ref().is_some_and(|lineage| lineage.strategy == search::LIST)
+        plan.load.max_value_size > 0
+            || plan.id.lineage.as_ref().is_some_and(|lineage| lineage.strategy == search::LIST)
     };
     // Half a fix may only raise the number of operations that the failure needs.
     counterexample.operations().count() >= MIN_REPETITIONS
@@ -193,7 +194,7 @@ impl Surroundings {
         };
         if let Some(mut merged) = Merged::around(&folder, plan, targets)? {
             merged.saved.workloads[0].pinned =
-                plan.target.server.as_ref().and_then(|server| server.pinned.clone());
+                plan.target.server().and_then(|server| server.pinned.clone());
             let mut workload = merged.load(targets)?;
             let mut saved = merged.saved;
             (found.accepted, found.remark) = (merged.accepted, merged.remark);
@@ -222,7 +223,7 @@ impl Surroundings {
         }
         found.originals.extend(found.originals.last().and_then(growth::larger));
         found.originals.retain(|other| {
-            other.fingerprint() != plan.fingerprint() || other.machine != plan.machine
+            other.fingerprint() != plan.fingerprint() || other.exact.machine != plan.exact.machine
         });
         Ok(found)
     }
@@ -249,20 +250,19 @@ fn originals(folder: &Path, measured: &Plan, world: &WorldOptions) -> Result<Vec
     let runs = folder.ancestors().take(2).filter(|run| is_run(run));
     let plans = runs.map(|run| read_plan(&run.join("plan.json")));
     let plans = plans.collect::<Result<Vec<_>, _>>().usage()?.into_iter();
-    let in_this_mode = |plan: Plan| match plan.boot.is_some() && world.exact {
+    let in_this_mode = |plan: Plan| match plan.exact.boot.is_some() && world.exact {
         true => world.machine.restore(plan, None),
         false => world.assign_boot(plan, 0),
     };
-    Ok(plans.filter(|plan| plan.workload == measured.workload).map(in_this_mode).collect())
+    Ok(plans.filter(|plan| plan.id.workload == measured.id.workload).map(in_this_mode).collect())
 }
 
 pub(super) fn use_programs(present: &Plan, plan: &mut Plan) {
-    plan.target.server.clone_from(&present.target.server);
-    plan.target.program.clone_from(&present.target.program);
-    plan.baseline.startup = present.baseline.startup;
+    plan.target.system.clone_from(&present.target.system);
+    plan.schedule.wait.startup = present.schedule.wait.startup;
     if present.target.has_test_command() {
         let only_test = plan.only_test();
-        plan.template.clone_from(&present.template);
+        plan.load.template.clone_from(&present.load.template);
         plan.select_test(only_test);
     }
 }
@@ -306,7 +306,7 @@ fn keep_needed_faults(workload: &mut Workload, finding: &Id) {
 
 #[cfg(test)]
 mod tests {
-    use super::{Plan, needs_list};
+    use super::needs_list;
     use chaos::plan::ClientPlan;
 
     #[test]
@@ -314,7 +314,7 @@ mod tests {
         let plan = chaos::testing::plan();
         let with = |count| {
             let operations = vec![plan.read_of(&"x".into()); count];
-            Plan { clients: vec![ClientPlan { operations }], ..plan.clone() }
+            plan.clone().with_clients(vec![ClientPlan { operations }])
         };
         assert!(needs_list(&with(20), &[]) && !needs_list(&with(19), &[with(500)]));
     }

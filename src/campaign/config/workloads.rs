@@ -8,7 +8,7 @@ use crate::report::file::{MOST_JSON, read as read_file};
 use crate::report::stored::run_in;
 use crate::shell::quoted;
 use anyhow::{Context, anyhow};
-use chaos::plan::{PLAN_VERSION, Plan};
+use chaos::plan::{Plan, System};
 use chaos::targets::{Project, Targets};
 use chaos::workload::{Workload, did_you_mean, draw, load};
 use serde::{Deserialize, Serialize};
@@ -97,8 +97,10 @@ impl WorkloadText {
             check_mutant(mutant, &target.name, targets)?;
             target.mutant = Some(mutant.to_owned());
         }
-        target.server.iter_mut().for_each(|server| server.pinned.clone_from(&self.pinned));
-        if let Some(server) = target.server.as_mut().filter(|server| server.roles.is_empty()) {
+        if let Some(server) = target.server_mut() {
+            server.pinned.clone_from(&self.pinned);
+        }
+        if let Some(server) = target.server_mut().filter(|server| server.roles.is_empty()) {
             server.run = command(node_args).or(server.run.take());
             let missing = || {
                 anyhow!(
@@ -110,10 +112,10 @@ impl WorkloadText {
             }
             return Ok(workload);
         }
-        match (&mut target.program, node_args) {
+        match (&mut target.system, node_args) {
             (_, []) => {}
-            (Some(program), more) => program.extend_from_slice(more),
-            (None, [first, ..]) => {
+            (System::Program(program), more) => program.extend_from_slice(more),
+            (_, [first, ..]) => {
                 return Err(anyhow!(
                     "{place}: its target has no `program` that could take the argument `{first}`: \
                      use `options` instead"
@@ -184,11 +186,13 @@ pub fn plan(
             .usage()?;
         platform::check_target(&plan.target, targets)?;
         plan.check(targets).map_err(|problem| anyhow!(problem)).with_context(name).usage()?;
-        return Ok(match (world.exact, plan.boot.is_some() || plan.machine.is_some()) {
-            (false, _) => plan,
-            (true, false) => world.machine.assign(plan, 0),
-            (true, true) => world.machine.apply(plan),
-        });
+        return Ok(
+            match (world.exact, plan.exact.boot.is_some() || plan.exact.machine.is_some()) {
+                (false, _) => plan,
+                (true, false) => world.machine.assign(plan, 0),
+                (true, true) => world.machine.apply(plan),
+            },
+        );
     }
     if !what.exists() && shipped::text(what).is_none() {
         return Err(anyhow!("{place}: no such file or folder")).usage();
@@ -206,12 +210,7 @@ pub fn plan(
 
 /// Reads a plan, which may have been edited by hand.
 fn saved_plan(file: &Path) -> anyhow::Result<Plan> {
-    let plan: Plan = serde_json::from_slice(&read_file(file, MOST_JSON)?)?;
-    if plan.version != PLAN_VERSION {
-        let found = plan.version;
-        return Err(anyhow!("a plan of version {found}, this is version {PLAN_VERSION}"));
-    }
-    Ok(plan)
+    Ok(serde_json::from_slice(&read_file(file, MOST_JSON)?)?)
 }
 
 fn text(path: &Path) -> anyhow::Result<String> {

@@ -75,7 +75,7 @@ impl Examiner<'_> {
             subject.cause.plan.as_deref().cloned().or_else(|| self.spec.plan_of(&subject.run))?;
         // In a trial another test may fail before it.
         if plan.target.is_test() {
-            plan.focus = subject.failure.kind.flaw().map(str::to_owned);
+            plan.load.focus = subject.failure.kind.flaw().map(str::to_owned);
         }
         Some(plan)
     }

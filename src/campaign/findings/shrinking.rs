@@ -87,7 +87,7 @@ impl Examiner<'_> {
             if !plan.target.is_test() {
                 return announce(subject, Some(plan), &mut lock(&shared));
             }
-            let now = plan.machine.as_deref().and_then(narrowed_dimensions);
+            let now = plan.exact.machine.as_deref().and_then(narrowed_dimensions);
             if let Some(text) = now.as_ref().filter(|_| now != needs) {
                 let (run, needs) = (Box::new(subject.run.clone()), text.clone());
                 lock(&shared).emit(&CampaignEvent::Narrowed { run, needs });
@@ -192,8 +192,9 @@ impl Examiner<'_> {
         results: &mut Results,
     ) -> (ShrunkRun, Option<io::Error>) {
         let (world, stop) = (self.world, &|| self.interrupt.is_set());
-        let is_same = Plan { machine: plan.machine.clone(), ..found.plan.clone() }
-            == world.complete(plan.clone());
+        let is_same =
+            found.plan.clone().edited(|new| new.exact.machine = plan.exact.machine.clone())
+                == world.complete(plan.clone());
         let mut shrunk = ShrunkRun {
             workload: subject.run.workload.clone(),
             seed: subject.run.seed,

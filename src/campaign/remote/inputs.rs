@@ -133,7 +133,7 @@ impl Inputs {
     pub(super) fn collect(spec: &Spec, targets: &Targets) -> io::Result<(Inputs, Shipment)> {
         let (systems, here) = (spec.source.systems(), env::current_dir()?);
         let is_shared = spec.options.engine.on == Some(EngineOption::Slurm);
-        let servers = || systems.iter().filter_map(|target| target.server.as_ref());
+        let servers = || systems.iter().filter_map(|target| target.server());
         let words = words(spec);
         let variables = servers().flat_map(|server| server.variables());
         let mut inputs = Inputs {
@@ -352,8 +352,8 @@ fn words(spec: &Spec) -> BTreeSet<String> {
     for (target, workload) in spec.source.systems().into_iter().zip(saved.unwrap_or_default()) {
         let keys = serde_saphyr::from_str(&workload.text).unwrap_or_default();
         add_commands(&keys, target, &mut commands);
-        commands.extend(target.program.iter().flatten().cloned());
-        if let Some(server) = &target.server
+        commands.extend(target.program().unwrap_or_default().iter().cloned());
+        if let Some(server) = target.server()
             && !server.is_self_contained()
         {
             commands.extend(server.commands().chain(&server.version).cloned());

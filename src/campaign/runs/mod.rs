@@ -194,21 +194,25 @@ impl RunSource<Checked> for Runs<'_> {
         let plan = self.trials.world.complete(proposed.unwrap_or_else(|| self.spec.plan(turn)));
         if !self.trials.world.kind().is_quick() {
             // Simulated runs are over before anyone could read of their start.
-            let (workload, seed) = (plan.workload.clone(), plan.id());
+            let (workload, seed) = (plan.id.workload.clone(), plan.run_id());
             let State { planner, results, .. } = &mut *self.state();
             if let Some(runs) = planner.estimate() {
                 results.emit(&CampaignEvent::Estimated(runs));
             }
             results.emit(&CampaignEvent::RunStarted { workload, seed });
-            if !self.trials.world.kind().is_deterministic() && plan.script.is_empty() {
-                results.emit(&CampaignEvent::Reached { seed, time: None, duration: plan.duration });
+            if !self.trials.world.kind().is_deterministic() && plan.script().is_empty() {
+                results.emit(&CampaignEvent::Reached {
+                    seed,
+                    time: None,
+                    duration: plan.schedule.duration,
+                });
             }
         }
         Some(plan)
     }
 
     fn shares_boot(&self, plan: &Plan) -> bool {
-        self.spec.sharers(self.spec.start.position(&plan.workload)) > 1
+        self.spec.sharers(self.spec.start.position(&plan.id.workload)) > 1
     }
 
     fn wants_files(&self, plan: &Plan, execution: &Recorded) -> bool {
@@ -216,8 +220,8 @@ impl RunSource<Checked> for Runs<'_> {
     }
 
     fn reached(&self, plan: &Plan, time: Nanos) {
-        if plan.script.is_empty() {
-            let (seed, time, duration) = (plan.id(), Some(time), plan.duration);
+        if plan.script().is_empty() {
+            let (seed, time, duration) = (plan.run_id(), Some(time), plan.schedule.duration);
             self.emit(&CampaignEvent::Reached { seed, time, duration });
         }
     }
@@ -235,7 +239,7 @@ impl RunSource<Checked> for Runs<'_> {
         }
         let (title, mut claim) = self.spec.claim(&case.plan).unzip();
         let is_new_run =
-            self.spec.source.is_verification() && case.plan.id() != self.spec.start.seed;
+            self.spec.source.is_verification() && case.plan.run_id() != self.spec.start.seed;
         let (later_claim, shared) = (claim.take_if(|_| is_new_run), Arc::clone(context));
         // The other experiments have few trials, and the run has no verdict without them.
         let mut deadline = None;
@@ -292,7 +296,7 @@ impl<'a> Runs<'a> {
     }
 
     fn context(&self, plan: &Plan) -> &Arc<Context> {
-        &self.contexts[self.spec.start.position(&plan.workload)]
+        &self.contexts[self.spec.start.position(&plan.id.workload)]
     }
 
     fn is_interrupted(&self) -> bool {
@@ -305,13 +309,13 @@ impl<'a> Runs<'a> {
 
     fn announce(&self, watch: &Watch, case: &Case) {
         let (suspects, plan) = (Watch::suspects(case), &case.plan);
-        if suspects.is_empty() || !self.state().watched.insert(plan.workload.clone()) {
+        if suspects.is_empty() || !self.state().watched.insert(plan.id.workload.clone()) {
             return;
         }
         let (names, failure) = (plan.target.names(), case.failures.first());
         self.emit(&CampaignEvent::Watching {
-            workload: plan.workload.clone(),
-            seed: plan.id(),
+            workload: plan.id.workload.clone(),
+            seed: plan.run_id(),
             failure: failure
                 .map_or("a container has failed".to_owned(), |failure| failure.title.to_string()),
             containers: suspects.keys().map(|node| names.of(*node)).collect(),
@@ -323,7 +327,7 @@ impl<'a> Runs<'a> {
     fn finish(&self, Conclusion { value: mut checked, trials, .. }: Conclusion<Checked>) {
         let Examined { case, diagnostics, verification } = checked.examined;
         let is_counterexample =
-            self.spec.source.is_verification() && case.plan.id() == self.spec.start.seed;
+            self.spec.source.is_verification() && case.plan.run_id() == self.spec.start.seed;
         // Checks and trials that were cancelled have decided nothing, and `--resume` executes the run again. But in real
         // time a failure may never occur again, and a run that waited for its repetition is complete.
         let is_unique = !self.trials.world.kind().is_deterministic()
@@ -370,7 +374,7 @@ impl<'a> Runs<'a> {
         let unsaved = unsaved.or(store.save_trials(&run, trials, self.trials).err());
         run.diagnostics.extend(diagnostics);
         (run.failures, run.verification) = (failures, verification);
-        let turn = self.spec.start.turn(&plan.workload, plan.id());
+        let turn = self.spec.start.turn(&plan.id.workload, plan.run_id());
         let is_parent = status == Status::Valid && self.state().planner.observes(turn);
         let feedback = if is_parent { feedback(plan, &execution) } else { Vec::new() };
         // In a guest, that time is virtual.
@@ -402,15 +406,15 @@ impl<'a> Runs<'a> {
         opened: Option<OpenedFiles>,
         outcomes: &[Outcome],
     ) -> Recorded {
-        let kind = (plan.workload.clone(), foremost(outcomes).map(Violation::kind));
+        let kind = (plan.id.workload.clone(), foremost(outcomes).map(Violation::kind));
         let first = *self
             .state()
             .repeated
             .entry(kind)
-            .and_modify(|id| *id = plan.id().min(*id))
-            .or_insert(plan.id());
+            .and_modify(|id| *id = plan.run_id().min(*id))
+            .or_insert(plan.run_id());
         let is_valid = Status::of(outcomes) == Status::Valid;
-        let is_verified = (first == plan.id() && !is_valid) || self.spec.options.keep;
+        let is_verified = (first == plan.run_id() && !is_valid) || self.spec.options.keep;
         match opened {
             Some(opened) if !is_verified => self.trials.world.record_once(plan, execution, opened),
             _ => self.trials.world.record_shown(
@@ -420,7 +424,7 @@ impl<'a> Runs<'a> {
                 &|status, time| {
                     let status =
                         if plan.target.is_test() { status.of_test_command() } else { status };
-                    self.emit(&CampaignEvent::IsAt { seed: Some(plan.id()), status, time });
+                    self.emit(&CampaignEvent::IsAt { seed: Some(plan.run_id()), status, time });
                 },
             ),
         }

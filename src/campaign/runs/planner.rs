@@ -63,7 +63,7 @@ impl<'a> Planner<'a> {
                 && run.informs_search()
             {
                 let mut plan = self.propose(turn).unwrap_or_else(|| self.spec.plan(turn));
-                plan.baseline.observe = run.observed.unwrap_or_default();
+                plan.schedule.start.observe = run.observed.unwrap_or_default();
                 self.observe(turn, result(&plan, &run));
             } else {
                 self.observe(turn, None);
@@ -88,7 +88,7 @@ impl<'a> Planner<'a> {
 
     /// The trial that follows this run, if later runs need to know how long values may be.
     pub fn value_trial(&self, run: &Plan) -> Option<Plan> {
-        let turn = self.spec.start.turn(&run.workload, run.id());
+        let turn = self.spec.start.turn(&run.id.workload, run.run_id());
         if self.is_short()
             || !self.searches.get(&turn.workload)?.needs_value_size()
             || self.slot(turn).index > 0
@@ -100,7 +100,7 @@ impl<'a> Planner<'a> {
 
     /// See [`Search::task`].
     pub fn task(&self, run: &Plan) -> Option<(Progress, Vec<Probe>)> {
-        let turn = self.spec.start.turn(&run.workload, run.id());
+        let turn = self.spec.start.turn(&run.id.workload, run.run_id());
         let (progress, mut skipped) = self.searches.get(&turn.workload)?.task(self.slot(turn))?;
         // It can only warn, so the first faults go before it.
         if turn.number < search::MIN_RUNS.min(self.spec.order.runs.unwrap_or(u64::MAX) / 2) {
@@ -164,9 +164,9 @@ impl<'a> Planner<'a> {
         let search = self.searches.get_mut(&turn.workload)?;
         let mut plan = search.propose(slot)?;
         // A child has the boot and the machine of its parent.
-        if plan.boot.is_none() {
+        if plan.exact.boot.is_none() {
             plan = self.spec.assign_boot(plan, turn);
-            if let Some(boot) = &mut plan.boot {
+            if let Some(boot) = &mut plan.exact.boot {
                 boot.disks = boot.disks.max(search.disks());
             }
         }
@@ -204,7 +204,7 @@ impl<'a> Planner<'a> {
 /// What the search learns from a run.
 pub fn result(plan: &Plan, run: &RunRecord) -> Option<RunResult> {
     run.informs_search().then(|| RunResult {
-        plan: Plan { clients: Vec::new(), ..plan.clone() },
+        plan: plan.clone().with_clients(Vec::new()),
         reached: run.feedback.clone(),
         progress: run.progress.clone(),
         failures: run.failures.iter().map(|failure| failure.id.clone()).collect(),

@@ -41,7 +41,7 @@ pub fn coverage(execution: &Execution, timeline: &Timeline<'_>) -> Coverage {
 
 /// The services or roles of the user's own system, with the faults that took effect on each.
 pub fn services(plan: &Plan, execution: &Recorded) -> Services {
-    let Some(server) = plan.target.server.as_ref().filter(|it| !it.roles.is_empty()) else {
+    let Some(server) = plan.target.server().filter(|it| !it.roles.is_empty()) else {
         return Services::new();
     };
     let states = ServiceState::all(execution);

@@ -66,13 +66,13 @@ impl RunFolders {
         }
         let mut folder = PathBuf::from("runs");
         if self.several {
-            folder.push(file_name(&plan.workload));
+            folder.push(file_name(&plan.id.workload));
         }
-        let times = self.chosen.entry(folder.join(plan.id().to_string())).or_default();
+        let times = self.chosen.entry(folder.join(plan.run_id().to_string())).or_default();
         *times += 1;
         Some(match *times {
-            1 => folder.join(plan.id().to_string()),
-            times => folder.join(format!("{}-{times}", plan.id())),
+            1 => folder.join(plan.run_id().to_string()),
+            times => folder.join(format!("{}-{times}", plan.run_id())),
         })
     }
 }

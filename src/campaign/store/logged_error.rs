@@ -15,7 +15,7 @@ const MOST: usize = 200;
 
 /// The first error that the workload does not allow: `n2 printed: KeyError: 'x'`.
 pub fn logged_error(plan: &Plan, execution: &Execution) -> Option<String> {
-    let allowed = plan.logged_crashes.allowed().unwrap_or_default();
+    let allowed = plan.oracle.logged_crashes.allowed().unwrap_or_default();
     let nodes = (1..).map(NodeId).zip(&execution.nodes);
     let mut survivors =
         nodes.filter(|(_, record)| record.crashed.is_none() && !plan.target.is_test());
@@ -30,7 +30,8 @@ pub fn logged_error(plan: &Plan, execution: &Execution) -> Option<String> {
 
 /// The first node's log also has the output of the project's suite, which may fail during faults.
 fn without_suite<'a>(plan: &Plan, log: &'a str) -> Cow<'a, str> {
-    let Some(suite) = plan.template.as_ref().and_then(|it| it.of_kind(CommandKind::Suite)) else {
+    let Some(suite) = plan.load.template.as_ref().and_then(|it| it.of_kind(CommandKind::Suite))
+    else {
         return log.into();
     };
     let prefix = suite.log_prefix();

@@ -69,14 +69,15 @@ impl Store<'_> {
         let recoveries = if is_valid { recoveries(plan, execution) } else { Vec::new() };
         let diagnostics = diagnostics(plan, execution, status, &recoveries);
         RunRecord {
-            workload: plan.workload.clone(),
-            seed: plan.id(),
-            lineage: plan.lineage.clone(),
+            workload: plan.id.workload.clone(),
+            seed: plan.run_id(),
+            lineage: plan.id.lineage.clone(),
             feedback: Vec::new(),
             progress: Progress::default(),
-            boot: plan.boot.as_ref().map(|boot| boot.seed),
+            boot: plan.exact.boot.as_ref().map(|boot| boot.seed),
             // A regression runs on later programs, which have other loops.
             machine: plan
+                .exact
                 .machine
                 .as_deref()
                 .filter(|_| !is_valid)
@@ -93,13 +94,14 @@ impl Store<'_> {
             services: services(plan, execution),
             injections: injections(scheduled),
             not_injected: not_injected(scheduled),
-            observed: Some(plan.baseline.observe).filter(|time| *time > Nanos::ZERO),
+            observed: Some(plan.schedule.start.observe).filter(|time| *time > Nanos::ZERO),
             reached: reached(execution, self.spec.start.marks.get(&plan.target.name)),
             tests: cases::tests(plan, execution),
             diagnostics,
             stopped_early: cases::stopped_early(execution),
             also_failed: cases::also_failed(plan, execution),
             excluded_tests: plan
+                .load
                 .template
                 .as_ref()
                 .and_then(|_| SuiteResult::of(execution))
@@ -159,9 +161,10 @@ impl Store<'_> {
 
     /// Where a plan is stored that its file and its seed do not give, if its run has no folder.
     fn plan_file(&self, plan: &Plan) -> Option<PathBuf> {
-        let file =
-            || self.spec.start.out.join(super::folders::plan_file(&plan.workload, plan.id()));
-        (plan.lineage.is_some() || self.spec.options.changes_target()).then(file)
+        let file = || {
+            self.spec.start.out.join(super::folders::plan_file(&plan.id.workload, plan.run_id()))
+        };
+        (plan.id.lineage.is_some() || self.spec.options.changes_target()).then(file)
     }
 
     /// The command that repeats a run, from its folder if it has one.
@@ -171,9 +174,9 @@ impl Store<'_> {
         {
             return ReplayCommand::of_folder(&saved, self.world).to_string();
         }
-        let file = self.spec.files.get(self.spec.start.position(&plan.workload));
+        let file = self.spec.files.get(self.spec.start.position(&plan.id.workload));
         let seed = self.spec.source.seed_of(plan, &self.spec.options);
-        let boot = seed.and(plan.boot.as_ref()).map(|boot| boot.seed);
+        let boot = seed.and(plan.exact.boot.as_ref()).map(|boot| boot.seed);
         ReplayCommand {
             what: file.map_or(Path::new(""), PathBuf::as_path),
             mutant: self.spec.options.mutant.as_deref(),

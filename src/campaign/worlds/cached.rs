@@ -31,7 +31,9 @@ impl Executions {
     pub(super) fn find(&self, plan: &Plan) -> Option<(Plan, Recorded)> {
         let wanted = essence(plan);
         let is_same = |known: &Plan| {
-            known.seed == plan.seed && known.duration == plan.duration && essence(known) == wanted
+            known.id.seed == plan.id.seed
+                && known.schedule.duration == plan.schedule.duration
+                && essence(known) == wanted
         };
         lock(&self.0).iter().rfind(|(known, _)| is_same(known)).cloned()
     }
@@ -40,13 +42,13 @@ impl Executions {
 /// A run finds its busy loops by itself.
 fn essence(plan: &Plan) -> Plan {
     let mut plan = plan.clone();
-    if let Some(machine) = &mut plan.machine {
+    if let Some(machine) = &mut plan.exact.machine {
         machine.loops = None;
     }
     plan
 }
 
 fn size(plan: &Plan, execution: &Recorded) -> usize {
-    let events = 100 + plan.script.len() + execution.history.len() + execution.trace.len();
+    let events = 100 + plan.script().len() + execution.history.len() + execution.trace.len();
     events * EVENT_BYTES + execution.nodes.iter().map(|node| node.stderr.len()).sum::<usize>()
 }

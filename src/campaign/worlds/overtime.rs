@@ -79,12 +79,12 @@ impl<'t> RealTime<'t> {
     }
 
     fn with_kind<T>(&self, plan: &Plan, stage: Stage, change: impl FnOnce(&mut Kind) -> T) -> T {
-        change(lock(&self.kinds).entry((plan.workload.clone(), stage)).or_default())
+        change(lock(&self.kinds).entry((plan.id.workload.clone(), stage)).or_default())
     }
 
     /// Takes note of how the last wait of an execution ended.
     fn learn(&self, plan: &Plan, execution: &Recorded) {
-        let Some(overtime) = plan.baseline.overtime else { return };
+        let Some(overtime) = plan.schedule.wait.overtime else { return };
         let Some((_, stage)) = Note::overdue(execution).last() else { return };
         if was_shortened(execution) || execution.trouble.is_some() {
             return;
@@ -125,7 +125,7 @@ impl<'t> RealTime<'t> {
         };
         let Ok(Some(world)) = needs.deterministic(self.targets) else { return };
         let schedule = |index: usize| {
-            reschedule(plan.clone(), Fork::Start, plan.seed.wrapping_add(index as u64))
+            reschedule(plan.clone(), Fork::Start, plan.id.seed.wrapping_add(index as u64))
         };
         let is_overdue =
             |_: &Plan, execution: &Recorded| Note::overdue(execution).find(|(_, it)| *it == stage);
@@ -192,16 +192,17 @@ impl Batch for Watched<'_, '_> {
 
     fn keeps_waiting(&self, plan: &Arc<Plan>, Overdue { stage, waited }: Overdue) -> bool {
         let world = self.world;
-        let (is_first, decision) = world
-            .with_kind(plan, stage, |kind| (kind.tried.is_empty(), kind.decide(plan.id(), waited)));
+        let (is_first, decision) = world.with_kind(plan, stage, |kind| {
+            (kind.tried.is_empty(), kind.decide(plan.run_id(), waited))
+        });
         if decision == Decision::WaitAndTry {
             if is_first {
                 print_error(&format!(
                     "run {} of {} waits for {}, for up to {}; `recovery` sets a deadline",
-                    plan.id(),
-                    text::without_ci_commands(&text::one_line(&plan.workload)),
+                    plan.run_id(),
+                    text::without_ci_commands(&text::one_line(&plan.id.workload)),
                     stage.awaited(),
-                    span(plan.baseline.overtime.map_or(Overtime::LIMIT, |it| it.limit))
+                    span(plan.schedule.wait.overtime.map_or(Overtime::LIMIT, |it| it.limit))
                 ));
             }
             let (run, plan) = (Arc::downgrade(plan), Plan::clone(plan));

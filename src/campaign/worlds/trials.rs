@@ -153,7 +153,7 @@ mod tests {
         let mut marked = execute(&plan, targets);
         marked.history.clear();
         known.add(&plan, &marked);
-        let other = Plan { retries: 1, ..plan.clone() };
+        let other = plan.clone().edited(|new| new.load.policy.retries = 1);
         known.add(&other, &Recorded::inconclusive("it timed out".to_owned()));
 
         let simulator = &Simulator { targets, threads: 2, run_timeout: None };

@@ -27,14 +27,14 @@ pub(super) fn check(
 ) -> Result<Vec<Answer>, Failure> {
     let saved = read_without_messages(folder).usage()?;
     let plan = &saved.plan;
-    let mut checks = plan.checks.clone();
+    let mut checks = plan.oracle.checks.clone();
     checks.retain(|property| reads_history(*property));
     let mut answers = Vec::new();
     if checks.is_empty() {
         answers = without_promise(path, plan, options, start)?;
     } else if checks.contains(&Property::LINEARIZABLE)
-        && plan.refusals.is_empty()
-        && plan.allowed_loss.is_none()
+        && plan.oracle.refusals.is_empty()
+        && plan.oracle.allowed_loss.is_none()
     {
         // The checker itself adds its remarks, but knows neither refusals nor crashes.
         checks.retain(|property| *property != Property::LINEARIZABLE);
@@ -42,10 +42,10 @@ pub(super) fn check(
     }
     if !checks.is_empty() {
         let expired = || start.elapsed() > options.limit;
-        let plan = Plan { checks, ..plan.clone() };
+        let plan = plan.clone().with_checks(checks);
         let outcomes = chaos::check::check(&plan, &saved.execution, &budget(&expired));
         answers.extend(outcomes.iter().map(|outcome| answer(path, &plan, outcome, start)));
-        if Subject::planned(&plan).is_some() && plan.read == "get" {
+        if Subject::planned(&plan).is_some() && plan.load.read == "get" {
             answers.push(note(&"the results of `get` are not checked"));
         }
     }
@@ -59,7 +59,7 @@ pub(super) fn lost_violation(folder: &Path, options: &Options) -> Result<Option<
     let saved = read_without_messages(folder).usage()?;
     let violated = saved.outcomes.iter().filter_map(Outcome::violation);
     let checks = violated.map(|violation| violation.property).filter(|own| reads_history(*own));
-    let (plan, start) = (Plan { checks: checks.collect(), ..saved.plan }, Instant::now());
+    let (plan, start) = (saved.plan.with_checks(checks.collect()), Instant::now());
     let expired = || start.elapsed() > options.limit;
     let outcomes = chaos::check::check(&plan, &saved.execution, &budget(&expired));
     let lost = outcomes.iter().find(|outcome| matches!(outcome.verdict, Verdict::Valid));
@@ -111,7 +111,7 @@ fn without_promise(
     options: &Options,
     start: Instant,
 ) -> Result<Vec<Answer>, Failure> {
-    if plan.model != NO_MODEL || Subject::planned(plan).is_some() {
+    if plan.oracle.model != NO_MODEL || Subject::planned(plan).is_some() {
         let answers = by_model(path, Some(plan), options, start)?;
         if answers.iter().all(|(code, _)| *code != ExitCode::Violation) {
             return Ok(answers);
@@ -135,8 +135,8 @@ fn answer(path: &Path, plan: &Plan, outcome: &Outcome, start: Instant) -> Answer
     };
     let model = match Subject::planned(plan) {
         Some(subject) => subject.to_string(),
-        None if plan.model == NO_MODEL => "as in the run".to_owned(),
-        None => plan.model.clone(),
+        None if plan.oracle.model == NO_MODEL => "as in the run".to_owned(),
+        None => plan.oracle.model.clone(),
     };
     headed(path, &said, &model, start, answer)
 }

@@ -38,7 +38,7 @@ impl Subject {
 
     /// The transactions of a run that was not checked for linearizability.
     pub(super) fn planned(plan: &Plan) -> Option<Subject> {
-        if plan.checks.contains(&Property::LINEARIZABLE) {
+        if plan.oracle.checks.contains(&Property::LINEARIZABLE) {
             return None;
         }
         if plan.operations().any(|planned| planned.op.f == TRANSFER.f) {
@@ -166,7 +166,7 @@ pub(super) fn levels(
         true => Level::StrictSerializable,
         false => Level::Serializable,
     };
-    let checked = plan.into_iter().flat_map(|plan| &plan.checks);
+    let checked = plan.into_iter().flat_map(|plan| &plan.oracle.checks);
     let planned = checked.filter_map(|check| check.name().parse().ok()).max();
     let level = |promise: &Promise| match promise {
         Promise::Linearizable => Ok(Wanted::Isolation(planned.unwrap_or(strongest))),

@@ -32,7 +32,7 @@ fn write(run: &Path, out: &mut dyn Write) -> anyhow::Result<Option<String>> {
     for event in lines::<Event>(&history)? {
         let event = event?;
         // A checker with the run's model would take them for violations.
-        if plan.model != NO_MODEL && plan.unmodelled.contains(&event.f) {
+        if plan.oracle.model != NO_MODEL && plan.load.unmodelled.contains(&event.f) {
             left_out.insert(event.f);
             continue;
         }
@@ -45,9 +45,12 @@ fn write(run: &Path, out: &mut dyn Write) -> anyhow::Result<Option<String>> {
     let mut notes = Vec::new();
     if !left_out.is_empty() {
         let names = left_out.into_iter().collect::<Vec<_>>().join(", ");
-        notes.push(format!("left out {names}, which the model `{}` does not contain", plan.model));
+        notes.push(format!(
+            "left out {names}, which the model `{}` does not contain",
+            plan.oracle.model
+        ));
     }
-    if appends && plan.model.starts_with("kv") {
+    if appends && plan.oracle.model.starts_with("kv") {
         notes.push("Knossos has no register with `append`: run clients without it".to_owned());
     }
     Ok((!notes.is_empty()).then(|| notes.join("; ")))

@@ -31,12 +31,12 @@ pub(super) const PORCUPINE: Format = Format {
 
 fn write(run: &Path, out: &mut dyn Write) -> anyhow::Result<Option<String>> {
     let plan = read_plan(&run.join("plan.json"))?;
-    if !matches!(&*plan.model, "kv" | "kv-text") {
+    if !matches!(&*plan.oracle.model, "kv" | "kv-text") {
         let place = run.display();
         bail!(
             "{place}: Porcupine's tests read only key/value stores, and this run has the model \
              `{}`: use `--as jepsen`",
-            plan.model
+            plan.oracle.model
         );
     }
     let history = run.join("history.jsonl");

@@ -178,7 +178,7 @@ impl Trials<'_> {
 
     fn server(&self, workload: &Value) -> Result<Option<ServerPlan>, Failed> {
         let loaded = load(FILE, &workload.to_string(), self.targets);
-        loaded.map(|it| it.target.server).map_err(|error| Failed::new(error.message))
+        loaded.map(|it| it.target.server().cloned()).map_err(|error| Failed::new(error.message))
     }
 
     /// The JSON report of one run.

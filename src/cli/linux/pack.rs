@@ -31,15 +31,18 @@ pub(super) fn pack(args: &PackArgs) -> Result<ExitCode, Failure> {
     let advice = format!("run `chaos replay {run}`, and pack the run that it saves");
     let build =
         Build::of(&exact).map_err(|part| anyhow!("{}: {advice}", missing(part))).unavailable()?;
-    let name =
-        format!("{}-{}.{EXTENSION}", workloads::file_name(&saved.plan.workload), saved.plan.id());
+    let name = format!(
+        "{}-{}.{EXTENSION}",
+        workloads::file_name(&saved.plan.id.workload),
+        saved.plan.run_id()
+    );
     let output = args.output.clone().unwrap_or_else(|| name.into());
     if !is_pack(&output) {
         let found = output.display();
         return Err(anyhow!("--output `{found}`: the name must end in `.{EXTENSION}`")).usage();
     }
     let host = build.others(&exact);
-    let (store, server) = (Store::open().unavailable()?, saved.plan.target.server.as_ref());
+    let (store, server) = (Store::open().unavailable()?, saved.plan.target.server());
     let pinned = server.and_then(|server| server.pinned.as_deref());
     let Ok(manifest) = pinned.map(|pinned| Manifest::load(&store, pinned)).transpose() else {
         return Err(anyhow!("the run's images are no longer in the cache: {advice}")).unavailable();

@@ -42,7 +42,7 @@ pub(super) fn replay(mut args: ReplayArgs, targets: &Targets) -> Result<ExitCode
     pin(&mut plan, &args)?;
     require_same_code(&args, &plan, targets)?;
     // A new directory beside the test would be an input of it.
-    let hidden = plan.target.server.as_ref().and_then(|server| server.test.as_ref()?.hide.first());
+    let hidden = plan.target.server().and_then(|server| server.test.as_ref()?.hide.first());
     if let Some(hidden) =
         hidden.filter(|it| args.out == Path::new("reports") && Path::new(it).is_dir())
     {
@@ -77,7 +77,7 @@ pub(super) fn replay(mut args: ReplayArgs, targets: &Targets) -> Result<ExitCode
 /// The runs of an interrupted verification say nothing about code that was edited since.
 fn require_same_code(args: &ReplayArgs, plan: &Plan, targets: &Targets) -> Result<(), Failure> {
     let Some(folder) = &args.resume else { return Ok(()) };
-    let first = folder.join("runs").join(plan.id().to_string());
+    let first = folder.join("runs").join(plan.run_id().to_string());
     let Some(saved) = run_in(&first).usage()?.and_then(|run| run.execution.exact.clone()) else {
         return Ok(());
     };
@@ -98,7 +98,7 @@ fn set_variables(plan: &mut Plan, variables: Variables) -> Result<Option<String>
     if names.is_empty() {
         return Ok(None);
     }
-    let (Some(template), Some(server)) = (&mut plan.template, &mut plan.target.server) else {
+    let (Some(template), Some(server)) = (&mut plan.load.template, plan.target.server_mut()) else {
         return Err(anyhow!("--env: the run has no test commands")).usage();
     };
     template.env.extend(variables.saved);
@@ -131,19 +131,19 @@ fn compare_outcomes(variables: &str, is_only_change: bool, end: &CampaignEnd) {
 }
 
 fn pin(plan: &mut Plan, args: &ReplayArgs) -> Result<(), Failure> {
-    let Some(server) = plan.target.server.as_mut().filter(|it| it.has_containers()) else {
+    let Some(server) = plan.target.server_mut().filter(|it| it.has_containers()) else {
         let nothing = || Err(anyhow!("--rebuild: the target has no containers")).usage();
         return if args.rebuild { nothing() } else { Ok(()) };
     };
     let saved = server.pinned.clone().filter(|_| !args.rebuild);
     server.pinned.clone_from(&saved);
     containers::pin(&mut plan.target, &args.world, &args.out)?;
-    if args.rebuild && plan.baseline.startup > Nanos::ZERO {
-        plan.baseline.startup = containers::startup(&plan.target)?;
+    if args.rebuild && plan.schedule.wait.startup > Nanos::ZERO {
+        plan.schedule.wait.startup = containers::startup(&plan.target)?;
     }
     if saved.is_some()
         && !args.build.trust
-        && plan.target.server.as_ref().is_some_and(|it| it.pinned == saved)
+        && plan.target.server().is_some_and(|it| it.pinned == saved)
     {
         complain(
             "using the saved images and files; to test a change of the project, add --rebuild",

@@ -60,7 +60,7 @@ pub(super) fn hand_over(args: &ReplayArgs, named: &Path, targets: &Targets) -> R
 /// Whether the target is the user's own code in this program. Then a new build may be the fix that a replay is to test.
 fn is_compiled_in(target: &TargetPlan, targets: &Targets) -> bool {
     let is_in = |targets: &Targets| targets.find(&target.name).is_some();
-    target.program.is_none() && is_in(targets) && !is_in(&builtin())
+    target.program().is_none() && is_in(targets) && !is_in(&builtin())
 }
 
 /// Executes this command line with another build, and with `run` in the place of `named`. Returns only errors.
@@ -103,7 +103,7 @@ pub(super) fn search(
         std::process::exit(ExitCode::Interrupted.number().into());
     }
     complain(&match &found {
-        Some(found) => format!("seed {} shows the same violation", found.seed),
+        Some(found) => format!("seed {} shows the same violation", found.id.seed),
         None => "no other seed showed it; a longer --search may find one".to_owned(),
     });
     Ok(found.unwrap_or(plan))
@@ -135,7 +135,10 @@ mod tests {
         assert!(is_compiled_in(&named("own"), &targets));
         assert!(!is_compiled_in(&named("own"), &builtin()), "only the saved build has it");
         assert!(!is_compiled_in(&named("raft"), &targets));
-        let external = TargetPlan { program: Some(vec!["node".to_owned()]), ..named("own") };
+        let external = TargetPlan {
+            system: chaos::plan::System::Program(vec!["node".to_owned()]),
+            ..named("own")
+        };
         assert!(!is_compiled_in(&external, &targets));
     }
 }

@@ -17,7 +17,7 @@ pub(super) fn verify(plan: Plan, args: ReplayArgs, targets: &Targets) -> Result<
     let inputs = inputs(&plan, &args, targets)?;
     let (finding, changes) =
         replay::finding(&args, &plan, &inputs, targets)?.expect("`--verify` is set");
-    let test = plan.target.server.as_ref().and_then(|server| server.test.as_ref());
+    let test = plan.target.server().and_then(|server| server.test.as_ref());
     let was_built =
         args.build_command.is_some() || test.is_some_and(|test| test.build_command.is_some());
     let stale = changes.stale_programs(was_built);

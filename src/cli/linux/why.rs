@@ -137,7 +137,7 @@ fn keep(args: &WhyArgs, plan: &Plan) -> Result<Option<Keep>, Failure> {
         KeepArg::Operations => Keep::Operations,
         KeepArg::Nothing => Keep::Nothing,
     });
-    if !plan.script.is_empty()
+    if !plan.script().is_empty()
         && !plan.is_derived_script()
         && keep.is_some_and(|keep| keep != Keep::All)
     {

@@ -17,7 +17,7 @@ use std::path::{Path, PathBuf};
 /// Builds or pulls the images of a target, unless it is pinned to ones that the cache has. `out` is the directory for
 /// results.
 pub fn pin(target: &mut TargetPlan, world: &WorldOptions, out: &Path) -> Result<(), Failure> {
-    let Some(server) = target.server.as_mut().filter(|it| it.has_containers() && !world.sim) else {
+    let Some(server) = target.server_mut().filter(|it| it.has_containers() && !world.sim) else {
         return Ok(());
     };
     let store = Store::open().unavailable()?;
@@ -63,7 +63,7 @@ pub fn image_files(pinned: &str) -> io::Result<Vec<(PathBuf, PathBuf)>> {
 
 /// The longest start that a health check of a pinned target allows.
 pub fn startup(target: &TargetPlan) -> Result<Nanos, Failure> {
-    let Some(pinned) = target.server.as_ref().and_then(|server| server.pinned.as_ref()) else {
+    let Some(pinned) = target.server().and_then(|server| server.pinned.as_ref()) else {
         return Ok(Nanos::ZERO);
     };
     Ok(Manifest::load(&Store::open().unavailable()?, pinned).unavailable()?.startup())

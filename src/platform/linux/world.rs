@@ -232,7 +232,7 @@ impl WorldNeeds<'_> {
         let Ok(exact) = self.exact(targets) else { return Vec::new() };
         let mut plans = self.systems.clone();
         plans.retain(|plan| launcher(plan, targets).is_ok_and(|it| it.software().has_version()));
-        plans.dedup_by_key(|plan| (&plan.name, &plan.server));
+        plans.dedup_by_key(|plan| (&plan.name, plan.server()));
         plans.into_iter().filter_map(|plan| exact.version(plan)).collect()
     }
 

@@ -15,7 +15,7 @@ pub(super) fn cause(lines: &[String]) -> Html {
 
 pub(super) fn section(run: &Run<'_>) -> Html {
     html! {
-        @if let Some(own) = &run.plan.machine {
+        @if let Some(own) = &run.plan.exact.machine {
             section #machine {
                 h2 { "Machine" }
                 p { (machine::summary(own)) ". The clock starts at " (own.start) "." }

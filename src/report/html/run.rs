@@ -138,7 +138,7 @@ pub fn run_page(run: &Run<'_>) -> String {
     };
     let style = if story.is_some() { include_str!("story.css") } else { "" };
     let what = violation.map_or(words::status(run.status()), |v| v.property.name());
-    let workload = text::one_line(&run.plan.workload);
+    let workload = text::one_line(&run.plan.id.workload);
     styled_page(
         &format!("{what} · {workload} · {}", run.plan.name()),
         Stage::Ended,
@@ -209,7 +209,7 @@ fn header(run: &Run<'_>, violation: Option<&Violation>, has_story: bool) -> Html
         header {
             p.kicker {
                 span class={ "badge " (words::status(status)) } { (badge) }
-                (text::one_line(&run.plan.workload)) " · "
+                (text::one_line(&run.plan.id.workload)) " · "
                 (Html::from_already_escaped_const(NAME)) (run.plan.name()) (Html::from_already_escaped_const(NAME)) " · "
                 (words::count(u64::from(run.plan.nodes), "node"))
                 @if let Some(mutant) = &run.plan.target.mutant {
@@ -223,7 +223,7 @@ fn header(run: &Run<'_>, violation: Option<&Violation>, has_story: bool) -> Html
             }
             @if let Some(violation) = violation {
                 (machine::cause(&story::machine::explanation(run.plan, run.execution)))
-                @if !run.plan.allowed_loss.is_some_and(|loss| loss.weakens(violation.property)) {
+                @if !run.plan.oracle.allowed_loss.is_some_and(|loss| loss.weakens(violation.property)) {
                     p.demands { (with_code(&run.vocabulary().apply(violation.property.demands()))) }
                 }
             }
@@ -269,10 +269,10 @@ fn repeated(repeat: &Repeat) -> String {
 fn timeline(run: &Run<'_>) -> Html {
     let phases = run.execution.phases;
     let recovered = if run.reads_after_recovery() { "serves again" } else { "all keys read" };
-    let drill = (!run.plan.drill.is_empty()).then_some(("drill over", phases.drilled));
+    let drill = (!run.plan.drill().is_empty()).then_some(("drill over", phases.drilled));
     let phases = [("ready", phases.ready), ("faults over", phases.healed)]
         .into_iter()
-        .chain((!run.plan.final_reads.is_empty()).then_some((recovered, phases.recovered)))
+        .chain((!run.plan.load.final_reads.is_empty()).then_some((recovered, phases.recovered)))
         .chain(drill)
         .chain([("end", Some(phases.end))]);
     let bars = [
@@ -500,15 +500,15 @@ fn about_run(run: &Run<'_>) -> Html {
     let (plan, phases) = (run.plan, run.execution.phases);
     // The duration of a script is only a limit.
     let duration = match (phases.ready, phases.healed) {
-        (Some(ready), Some(healed)) if !plan.script.is_empty() => healed.saturating_sub(ready),
-        _ => plan.duration,
+        (Some(ready), Some(healed)) if !plan.script().is_empty() => healed.saturating_sub(ready),
+        _ => plan.schedule.duration,
     };
     let facts = [
-        ("workload", text::one_line(&plan.workload).into_owned()),
-        ("seed", plan.seed.to_string()),
+        ("workload", text::one_line(&plan.id.workload).into_owned()),
+        ("seed", plan.id.seed.to_string()),
         ("target", target(run)),
         ("nodes", plan.nodes.to_string()),
-        ("clients", plan.clients.len().to_string()),
+        ("clients", plan.load.clients.len().to_string()),
         ("faults for", words::span(duration)),
         ("world", text::one_line(run.world).into_owned()),
         ("chaos", env!("CARGO_PKG_VERSION").to_owned()),
@@ -528,7 +528,7 @@ fn about_run(run: &Run<'_>) -> Html {
 
 fn target(run: &Run<'_>) -> String {
     let target = &run.plan.target;
-    let mut parts = vec![match &target.program {
+    let mut parts = vec![match target.program() {
         Some(program) => format!("{} ({})", target.name, program.join(" ")),
         None => target.name.clone(),
     }];

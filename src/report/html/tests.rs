@@ -123,7 +123,7 @@ fn empty_runs_have_pages() {
     sample.outcomes.clear();
     is_closed(&run_page(&sample.run()));
     sample.execution = Recorded::default();
-    sample.plan.clients.clear();
+    sample.plan.load.clients.clear();
     is_closed(&run_page(&sample.run()));
     let mut end = sample::campaign();
     sample::edit(&mut end, Vec::clear);

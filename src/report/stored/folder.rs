@@ -22,6 +22,7 @@
 #[cfg(backend)]
 use crate::platform::exact::Environment;
 use crate::record::{SavedFailure, ShrunkRun, Status};
+use crate::report::file::Versioned;
 use crate::report::file::{
     self, FolderError, MOST_JSON, MOST_LINES, json, json_lines, known_version, read_json, refused,
 };
@@ -32,8 +33,9 @@ use chaos::check::{Outcome, foremost};
 use chaos::facts::capture::Capture;
 use chaos::facts::written::{self, Change, Content, Written};
 use chaos::facts::{Recorded, compat};
+use chaos::plan::Plan;
 use chaos::plan::by_session;
-use chaos::plan::{PLAN_VERSION, Plan};
+use chaos::stored::PLAN_VERSION;
 use chaos::story::Run;
 use chaos::text::one_line;
 use chaos::world::WorldKind;
@@ -483,7 +485,7 @@ pub fn read_failure(folder: &Path, plan: &Plan) -> Option<SavedFailure> {
         folder: folder.to_owned(),
         kind: foremost(&verdict.outcomes)?.kind(),
         world: verdict.world,
-        rules: plan.rules,
+        rules: plan.id.rules.0,
         trace_hash: verdict.trace_hash,
         changes: None,
     })
@@ -494,9 +496,10 @@ pub fn read_failure(folder: &Path, plan: &Plan) -> Option<SavedFailure> {
 /// # Errors
 /// If it is missing, malformed, or of another version.
 pub fn read_plan(path: &Path) -> Result<Plan, FolderError> {
-    let plan: Plan = read_json(path)?;
-    known_version(path, plan.version, PLAN_VERSION)?;
-    Ok(plan)
+    read_json(path).or_else(|error| {
+        known_version(path, read_json::<Versioned>(path)?.version, PLAN_VERSION)?;
+        Err(error)
+    })
 }
 
 fn read_node(folder: &Path, id: NodeId, line: NodeLine) -> Result<NodeRecord, FolderError> {

@@ -371,11 +371,7 @@ pub fn start_of(folder: &Path) -> Result<CampaignStart, FolderError> {
 }
 
 fn campaign(path: &Path) -> Result<CampaignFile, FolderError> {
-    #[derive(Deserialize)]
-    struct Version {
-        version: u32,
-    }
-    known_version(path, read_json::<Version>(path)?.version, CAMPAIGN_VERSION)?;
+    known_version(path, read_json::<file::Versioned>(path)?.version, CAMPAIGN_VERSION)?;
     read_json(path)
 }
 

@@ -132,7 +132,7 @@ fn plans_of_earlier_releases_lack_the_faults_between_services() {
     let workload = load("w.yaml", &text, &chaos_cli::targets::builtin()).unwrap();
     let kinds = |workload: &Workload| -> Vec<&str> {
         (0..20)
-            .flat_map(|seed| draw::plan(workload, seed).faults)
+            .flat_map(|seed| draw::plan(workload, seed).faults().to_vec())
             .map(|it| it.fault.kind())
             .collect()
     };
@@ -142,8 +142,8 @@ fn plans_of_earlier_releases_lack_the_faults_between_services() {
     }
     let is_found = |saved: chaos::plan::Plan| {
         // A plan that today's sampling also yields is executed by today's rules.
-        let found = draw::saved_plan(&workload, saved.seed, &saved.fingerprint());
-        found.is_some_and(|found| saved == chaos::plan::Plan { rules: saved.rules, ..found })
+        let found = draw::saved_plan(&workload, saved.id.seed, &saved.fingerprint());
+        found.is_some_and(|found| saved == found.edited(|new| new.id.rules = saved.id.rules))
     };
     assert!((0..20).map(|seed| draw::plan(&earlier, seed)).all(is_found));
 }

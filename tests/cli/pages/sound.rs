@@ -99,7 +99,7 @@ fn texts_of_nodes_clients_and_files_are_not_markup() {
     let (home, _, run) = campaign();
     let mut saved = folder::read(run).expect("a run");
     let evil = |text: &mut String| text.push_str(EVIL);
-    evil(&mut saved.plan.workload);
+    evil(&mut saved.plan.id.workload);
     evil(&mut saved.replay);
     evil(&mut saved.world);
     for event in &mut saved.execution.history {

@@ -106,7 +106,7 @@ fn took_effect(traits: &Traits, run: &Case, service: &Service) -> bool {
     let plan = &run.plan;
     // Random faults may repair a node by chance, but a list of situations must look before it restarts one.
     let is_listed =
-        plan.lineage.as_ref().is_some_and(|lineage| [LIST, SWEEP].contains(&&*lineage.strategy));
+        plan.id.lineage.as_ref().is_some_and(|lineage| [LIST, SWEEP].contains(&&*lineage.strategy));
     // Writes are demanded only if the baseline has them.
     let has_writes = plan.baseline.operations.len() > 1;
     match traits.defect {

@@ -82,7 +82,7 @@ pub(super) fn hold() -> Check {
 }
 
 fn execute(plan: &Plan, story: &str) -> Recorded {
-    let server = plan.target.server.as_ref().unwrap();
+    let server = plan.target.server().unwrap();
     let addresses = [1, 2, 3].map(|node| [10, 0, 0, node].into());
     let (mut rules, mut observer) = (
         Rules::new(server).unwrap(),

@@ -113,7 +113,7 @@ fn checked(plan: Plan, execution: Recorded) -> Case {
 }
 
 fn run(workload: &Workload, plan: Plan, behaviour: Behaviour) -> Case {
-    let mut server = Server::new(workload.profile, behaviour, plan.lease, plan.seed);
+    let mut server = Server::new(workload.profile, behaviour, plan.oracle.lease, plan.id.seed);
     let execution = cluster::execute(&plan, workload.profile, &mut server);
     checked(plan, execution)
 }
@@ -144,13 +144,13 @@ fn holds((name, api, keys): Row) -> Check {
             },
         )
     }));
-    let asks_each_node = draw::plan(&workload, 1).read_each_node;
+    let asks_each_node = draw::plan(&workload, 1).reads_each_node();
     cells.push((NeverJoins, if asks_each_node { Status::Invalid } else { Status::Unknown }));
     cells.extend(
         (asks_each_node || ["bank", "txn", "rw-txn"].contains(&api))
             .then_some((ConvergesLate, Status::Valid)),
     );
-    if workload.lease.is_some() {
+    if workload.oracle.lease.is_some() {
         cells.extend(
             [ExpiresEarly, NeverExpires, IgnoresRenewals, ReleasesAnyOwner]
                 .map(|defect| (defect, Status::Invalid)),
@@ -174,9 +174,8 @@ fn holds((name, api, keys): Row) -> Check {
         }
     }
     if workload.profile.checks.contains(&"queue-delivery") {
-        let once = |seed| Plan {
-            checks: vec![Property::named("queue-once").unwrap()],
-            ..draw::plan(&workload, seed)
+        let once = |seed| {
+            draw::plan(&workload, seed).with_checks(vec![Property::named("queue-once").unwrap()])
         };
         let is_found = |behaviour| {
             (1..=RUNS).any(|seed| run(once(seed), behaviour).status() == Status::Invalid)

@@ -44,11 +44,11 @@ impl Exact {
             let spec = ClusterSpec::shared(plan, &boot);
             let (machine, booted) = self.boot(plan, &spec, usage, cpu, watch)?;
             self.prefixes.trim(self.snapshots.room());
-            if booted.serves || boot.seed == plan.seed {
+            if booted.serves || boot.seed == plan.id.seed {
                 return Ok(Started { machine, booted, spec });
             }
             cpu.recycle(machine);
-            boot.seed = plan.seed;
+            boot.seed = plan.id.seed;
         }
     }
 
@@ -72,7 +72,7 @@ impl Exact {
         saved.retain(|known| known.boot == Some(spec.seed));
         let detection = if saved.is_empty() { Detection::Prompt } else { Detection::Late };
         let mut key =
-            Key { workload: plan.workload.clone(), order: bytes, loops: saved, is_second };
+            Key { workload: plan.id.workload.clone(), order: bytes, loops: saved, is_second };
         let number = cpu.number;
         loop {
             let start = || {

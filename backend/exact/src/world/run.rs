@@ -108,7 +108,7 @@ impl Exact {
             let resumed = schedule.time(machine.position);
             log::debug!(
                 "seed {} starts at {resumed} of its plan, with {} busy loops",
-                plan.seed,
+                plan.id.seed,
                 loops.len()
             );
             while let Ok(request @ (Report::Checkpoint | Report::NeedsSteps)) = &report {

@@ -27,7 +27,7 @@ type Listing = BTreeMap<String, Option<u32>>;
 /// # Errors
 /// If it asks for templates and there are none.
 pub fn find(workload: &mut Workload) -> Result<Vec<String>, String> {
-    let Some(server) = workload.target.server.as_mut().filter(|it| it.client.is_none()) else {
+    let Some(server) = workload.target.server_mut().filter(|it| it.client.is_none()) else {
         return Ok(Vec::new());
     };
     let mut found = Found::default();

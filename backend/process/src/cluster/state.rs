@@ -139,9 +139,11 @@ impl Cluster {
     /// A property whose violation no wait can change.
     fn final_violation(&self, plan: &Plan, driver: &Driver<'_>) -> Option<Property> {
         let recorder = &self.context.recorder;
-        if plan.checks.contains(&Property::INVARIANTS) && self.nodes.have_forbidden_line() {
+        if plan.oracle.checks.contains(&Property::INVARIANTS) && self.nodes.have_forbidden_line() {
             return Some(Property::INVARIANTS);
-        } else if plan.checks.contains(&Property::ASSERTIONS) && recorder.has_failed_assertion {
+        } else if plan.oracle.checks.contains(&Property::ASSERTIONS)
+            && recorder.has_failed_assertion
+        {
             return Some(Property::ASSERTIONS);
         }
         final_violation(

@@ -35,7 +35,7 @@ impl Traffic {
     }
 
     pub(super) fn watch(&self, context: &Context, nodes: &Nodes, plan: &Plan) -> Traffic {
-        if plan.target.server.is_none() || plan.serving() < 2 {
+        if plan.target.server().is_none() || plan.serving() < 2 {
             return Traffic::default();
         }
         let booted_apart = are_apart(context, nodes) && self.connected_in_boot.is_empty();
@@ -85,11 +85,11 @@ impl Traffic {
 /// Notes the nodes that cannot have held any data, so that `may_lose` excuses nothing at their crashes.
 pub(super) fn note_bystanders(context: &mut Context, plan: &Plan) {
     // The user's own clients may talk to any node.
-    let asks_first_role = plan.target.server.as_ref().is_some_and(|server| {
+    let asks_first_role = plan.target.server().is_some_and(|server| {
         !plan.target.has_client_program()
             && server.http().is_none_or(|rules| rules.command.is_empty())
     });
-    if plan.allowed_loss.is_some()
+    if plan.oracle.allowed_loss.is_some()
         && asks_first_role
         && !is_used(&context.site.place(NodeId(1)).drive)
     {

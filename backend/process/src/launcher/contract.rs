@@ -76,8 +76,8 @@ pub trait Launcher: Send + Sync {
     fn names(&self, spec: &ClusterSpec, _node: NodeId) -> Vec<(String, NodeId)> {
         let of = |node| {
             spec.target
-                .server
-                .iter()
+                .server()
+                .into_iter()
                 .flat_map(move |it| it.host_names(node))
                 .map(move |it| (it, node))
         };

@@ -54,7 +54,7 @@ pub fn storage(plan: &TargetPlan, targets: &Targets) -> Storage {
 
 /// What a target would run that the simulator cannot.
 pub fn unsimulated(plan: &TargetPlan, targets: &Targets) -> Option<String> {
-    let program = plan.program.as_ref().map(|words| words.first().map_or("", String::as_str));
+    let program = plan.program().map(|words| words.first().map_or("", String::as_str));
     let program = program.map(|program| format!("the target's program {program}"));
     program.or_else(|| Some(system(plan, targets)?.name().to_owned()))
 }

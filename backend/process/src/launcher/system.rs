@@ -269,8 +269,7 @@ impl Software for Installed {
             let hints = site
                 .spec
                 .target
-                .server
-                .as_ref()
+                .server()
                 .map(|it| LeaderHints::new(it, &place.addresses, place.port(0)));
             ClientProgram::start(site, &command, hints)
                 .map(|program| Link::Program(Box::new(program)))

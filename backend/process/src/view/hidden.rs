@@ -62,12 +62,12 @@ impl Visible {
     /// Adds the code that a target names in its commands or in the values of its variables. Paths of data stay
     /// hidden: what the program left there when its user started it must not reach a run.
     pub fn add_named(&mut self, target: &TargetPlan) {
-        let server = target.server.as_ref();
+        let server = target.server();
         let names = server.into_iter().flat_map(ServerPlan::variables);
         let values: Vec<String> = names.filter_map(|name| env::var(name).ok()).collect();
         let commands = server.into_iter().flat_map(ServerPlan::commands);
         let commands = commands.chain(server.and_then(|server| server.version.as_ref()));
-        let texts = commands.chain(target.program.iter().flatten()).chain(&values);
+        let texts = commands.chain(target.program().unwrap_or_default()).chain(&values);
         for word in texts.flat_map(|text| words(text)) {
             self.add_code(word);
         }

@@ -58,7 +58,7 @@ pub(crate) struct Check {
 /// In the order of [their names](chaos_plan::property::GENERAL).
 const GENERAL: &[Check] = &[
     Check::new(&linearizable::PROPERTY, Measure::Operations).is(&[Trait::ComparesData]).by(
-        |plan, run| match plan.allowed_loss {
+        |plan, run| match plan.oracle.allowed_loss {
             Some(AllowedLoss::Recent(window)) => allowed_loss::recent::check(plan, run, window),
             _ => (linearizable::PROPERTY.check)(run),
         },
@@ -82,7 +82,7 @@ const GENERAL: &[Check] = &[
     Check::new(&one_leader::PROPERTY, Measure::Claims)
         .is(&[Trait::ForbidsOverlap])
         .within(TimeLimit::Overlap)
-        .by(|plan, run| match &plan.target.server {
+        .by(|plan, run| match plan.target.server() {
             Some(server)
                 if overlap::is_visible(server)
                     && !server.http().is_some_and(HttpRules::tells_leader) =>
@@ -126,7 +126,7 @@ const GENERAL: &[Check] = &[
         .awaited(Stage::Drain, TimeLimit::Recovery)
         .only(&["message-lost", "not-delivered-again"])
         .by_flaw(|_, run| queue::delivery(run)),
-    Check::new(&queue::ONCE, Measure::Operations).by(|plan, run| match plan.allowed_loss {
+    Check::new(&queue::ONCE, Measure::Operations).by(|plan, run| match plan.oracle.allowed_loss {
         Some(AllowedLoss::Messages) => queue::at_most_once(run),
         _ => (queue::ONCE.check)(run),
     }),
@@ -137,21 +137,21 @@ const GENERAL: &[Check] = &[
         .awaited(Stage::Services, TimeLimit::Health)
         .by(|_, run| health::check(run)),
     Check::new(&invariants::PROPERTY, Measure::Events).by(|plan, run| {
-        if plan.invariants.is_empty() {
+        if plan.oracle.invariants.is_empty() {
             return (invariants::PROPERTY.check)(run);
         }
         let history = || by_session(plan, &run.execution.history);
-        invariants::check(&plan.invariants, &history, plan.target.server.is_none(), run)
+        invariants::check(&plan.oracle.invariants, &history, plan.target.server().is_none(), run)
     }),
     Check::new(&assertions::PROPERTY, Measure::Assertions)
         .by(|_, run| assertions::check(run.execution)),
     Check::new(&test_commands::PROPERTY, Measure::Commands)
-        .by(|plan, run| test_commands::check(plan.focus.as_deref(), run)),
+        .by(|plan, run| test_commands::check(plan.load.focus.as_deref(), run)),
     Check::new(&refusals::PROPERTY, Measure::Operations).by_flaw(|plan, run| {
-        if plan.refusals.is_empty() {
+        if plan.oracle.refusals.is_empty() {
             return vec![(refusals::PROPERTY.check)(run)];
         }
-        refusals::verdicts(&plan.refusals, run)
+        refusals::verdicts(&plan.oracle.refusals, run)
     }),
     Check::new(&confirmation::PROPERTY, Measure::Submissions)
         .awaited(Stage::Drain, TimeLimit::Recovery)
@@ -168,16 +168,16 @@ const GENERAL: &[Check] = &[
         .awaited(Stage::Suite, TimeLimit::Recovery)
         .by(|_, run| suite::check(run)),
     Check::new(&locks::EXCLUSION, Measure::Operations)
-        .by(|plan, run| locks::exclusion(run, plan.lease)),
+        .by(|plan, run| locks::exclusion(run, plan.oracle.lease)),
     Check::new(&locks::LIVENESS, Measure::Locks)
         .is(&[Trait::NeedsOutcomes])
         .awaited(Stage::Drain, TimeLimit::Acquisition)
-        .by(|plan, run| locks::liveness(run, plan.lease, plan.target.releases_by_id())),
+        .by(|plan, run| locks::liveness(run, plan.oracle.lease, plan.target.releases_by_id())),
     Check {
         stage: Some(Stage::Convergence),
         ..Check::new(&transfers::PROPERTY, Measure::Transfers)
             .is(&[Trait::NeedsOutcomes])
-            .by(|plan, run| transfers::check(run, &plan.checks))
+            .by(|plan, run| transfers::check(run, &plan.oracle.checks))
     },
 ];
 

@@ -10,7 +10,7 @@ use chaos_node::Nanos;
 use chaos_plan::facts::Recorded;
 use chaos_plan::facts::notes::Exchange;
 use chaos_plan::facts::probe::{Outcome, Probe, Samples, Stage};
-use chaos_plan::plan::{Baseline, ClientPlan, Plan, PlannedOperation, Property};
+use chaos_plan::plan::{ClientPlan, Ending, Faults, Plan, PlannedOperation, Property};
 use chaos_property::{Evidence, Operation, Timeline};
 use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
@@ -22,15 +22,13 @@ const SMALLEST_PAGE: usize = 5;
 
 /// The client stays with one node while that responds, so replication lag is no part of the control.
 pub fn plan(failed: &Plan, property: Property) -> Plan {
-    let all = failed.clients.iter().flat_map(|client| &client.operations);
+    let all = failed.load.clients.iter().flat_map(|client| &client.operations);
     let mut operations: Vec<_> =
         all.map(|it| PlannedOperation { first: None, stays: false, ..it.clone() }).collect();
     operations.sort_by_key(|operation| operation.at);
-    let mut plan = Plan {
-        clients: vec![ClientPlan { operations }],
-        checks: vec![property],
-        ..without_faults(failed)
-    };
+    let mut plan = without_faults(failed)
+        .with_clients(vec![ClientPlan { operations }])
+        .with_checks(vec![property]);
     if property != Property::RECOVERY {
         plan.baseline.operations.clear();
     }
@@ -74,15 +72,10 @@ pub fn refusal(execution: &Recorded) -> Option<Refusal> {
 
 /// The same clients on a cluster that nothing disturbs.
 pub fn without_faults(plan: &Plan) -> Plan {
-    Plan {
-        faults: Vec::new(),
-        script: Vec::new(),
-        drill: Vec::new(),
-        tour: Vec::new(),
-        network: LinkParams::default(),
-        baseline: Baseline { overtime: None, ..plan.baseline.clone() },
-        ..plan.clone()
-    }
+    let mut calm = plan.clone();
+    (calm.schedule.faults, calm.schedule.ending) = (Faults::None, Ending::None);
+    (calm.schedule.network, calm.schedule.wait.overtime) = (LinkParams::default(), None);
+    calm
 }
 
 /// How a workload may misdescribe its server.
@@ -123,7 +116,7 @@ pub struct Diagnosis {
 pub fn diagnose(plan: &Plan, execution: &Recorded, evidence: &Evidence) -> Option<Diagnosis> {
     let (operations, exchanges) = (Timeline::of(execution).operations, Exchange::all(execution));
     if let Some(RefusedWrite { write, read }) =
-        RefusedWrite::behind(&plan.model, &operations, evidence)
+        RefusedWrite::behind(&plan.oracle.model, &operations, evidence)
     {
         let shown = [write, read].into_iter().filter_map(|one| exchanges.get(&one.end?.index));
         return Some(Diagnosis { cause: Cause::RefusedWrite, exchanges: shown.cloned().collect() });
@@ -132,11 +125,11 @@ pub fn diagnose(plan: &Plan, execution: &Recorded, evidence: &Evidence) -> Optio
         operations.iter().filter(|it| evidence.events.contains(&it.call.index)).collect();
     let wrong = *involved.last()?;
     // No wrong description of a write or a read explains a second delivery.
-    if plan.checks == [Property::QUEUE_ONCE] {
+    if plan.oracle.checks == [Property::QUEUE_ONCE] {
         return None;
     }
     let is_write = |it: &&Operation<'_>| {
-        (it.call.f != plan.read || plan.reads_in_transactions())
+        (it.call.f != plan.load.read || plan.reads_in_transactions())
             && it.key() == wrong.key()
             && it.is_before(wrong)
     };

@@ -48,6 +48,7 @@ impl Costs {
             operations: timeline.operations.len() as u64,
             latency: Span::of(took.collect())?,
             until_everywhere: plan
+                .oracle
                 .checks
                 .iter()
                 .any(|property| property.name() == same_set::PROPERTY.name)

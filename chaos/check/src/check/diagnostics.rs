@@ -34,7 +34,7 @@ pub fn diagnostics(
     if status != Status::Invalid && Note::stalled(execution).is_some() {
         all.insert(Diagnostic::LateUnderLoad);
     }
-    if plan.target.server.is_none() && plan.has_deadline() {
+    if plan.target.server().is_none() && plan.has_deadline() {
         return all;
     }
     all.extend(Note::diagnostics(execution));
@@ -51,16 +51,16 @@ pub fn diagnostics(
     if status == Status::Valid
         && !plan.has_deadline()
         && let Some(slowest) = recoveries.iter().max()
-        && slowest.time > plan.settle + plan.recovery
+        && slowest.time > plan.oracle.settle + plan.oracle.recovery
     {
         all.insert(Diagnostic::LateRecovery { slowest: slowest.clone() });
     }
     if status == Status::Valid {
         all.extend(super::with_run(plan, execution, |run| tolerated(plan, run)));
     }
-    let Some(server) = &plan.target.server else { return all };
+    let Some(server) = plan.target.server() else { return all };
     all.extend(without_result(plan, &execution.history));
-    if plan.invariants.iter().any(|it| it.never_logged.is_some())
+    if plan.oracle.invariants.iter().any(|it| it.never_logged.is_some())
         && execution.nodes.iter().all(|node| node.stderr.is_empty())
     {
         all.insert(Diagnostic::NothingLogged);
@@ -84,7 +84,7 @@ fn without_result(plan: &Plan, history: &[Event]) -> Vec<Diagnostic> {
                 && count(EventType::Info) >= ENOUGH
                 && count(EventType::Fail) == 0);
         // With a wrong path, each response says that there is no such key.
-        let rules = plan.target.server.as_ref().and_then(|server| server.http());
+        let rules = plan.target.server().and_then(|server| server.http());
         let has_value =
             rules.and_then(|rules| rules.operations().get(*f)?.details()?.value.as_ref()).is_some();
         let is_result = |event: &Event| {
@@ -102,8 +102,9 @@ fn without_result(plan: &Plan, history: &[Event]) -> Vec<Diagnostic> {
 
 /// What the checks of a valid run have allowed, and a user may still want to know.
 fn tolerated(plan: &Plan, run: &RecordedRun<'_>) -> Vec<Diagnostic> {
-    let (mut all, checks) =
-        (super::membership::outsiders(plan, run), |property| plan.checks.contains(&property));
+    let (mut all, checks) = (super::membership::outsiders(plan, run), |property| {
+        plan.oracle.checks.contains(&property)
+    });
     all.extend(
         super::timeliness::time_to_converge(run.execution)
             .map(|time| Diagnostic::LateConvergence { time }),
@@ -114,10 +115,10 @@ fn tolerated(plan: &Plan, run: &RecordedRun<'_>) -> Vec<Diagnostic> {
             service: service.to_owned(),
         }));
     }
-    if plan.target.server.is_some() && overlap::ends_in_doubt(run) {
+    if plan.target.server().is_some() && overlap::ends_in_doubt(run) {
         all.push(Diagnostic::LeaderUnconfirmed);
     }
-    if plan.lease.is_some_and(|lease| locks::ignores_releases(run, lease)) {
+    if plan.oracle.lease.is_some_and(|lease| locks::ignores_releases(run, lease)) {
         all.push(Diagnostic::ReleaseIgnored);
     } else if checks(Property::MUTUAL_EXCLUSION) && locks::has_needless_refusal(run) {
         all.push(Diagnostic::NeedlessRefusal);
@@ -132,12 +133,12 @@ fn tolerated(plan: &Plan, run: &RecordedRun<'_>) -> Vec<Diagnostic> {
             all.push(Diagnostic::LateFailover { limit });
         }
     }
-    if let Some(server) = &plan.target.server
+    if let Some(server) = plan.target.server()
         && overlap::is_visible(server)
         && let Some(longest) = overlap::longest(server, run)
     {
         let nodes = longest.nodes.map(|node| plan.target.names().of(node)).into();
-        all.push(Diagnostic::LeaderOverlap { time: longest.length, nodes, run: plan.id() });
+        all.push(Diagnostic::LeaderOverlap { time: longest.length, nodes, run: plan.run_id() });
     }
     all
 }

@@ -15,7 +15,7 @@ pub const NO_TRAFFIC: &str = "no-traffic";
 
 /// One diagnostic for each node without a sign of taking part.
 pub(super) fn outsiders(plan: &Plan, run: &RecordedRun<'_>) -> Vec<Diagnostic> {
-    if plan.target.server.is_none()
+    if plan.target.server().is_none()
         || plan.serving() < 2
         || plan.target.hides_serving_node()
         || (plan.target.is_clientless() && !plan.target.is_election())

@@ -159,6 +159,7 @@ pub fn check_timeline(
     budget: &Budget<'_>,
 ) -> Vec<Outcome> {
     let of_api = plan
+        .load
         .unmodelled
         .iter()
         .any(|f| plan.is_outside_api(f))
@@ -182,9 +183,11 @@ pub fn check_timeline(
         }
     };
     let applies = |property: &&Property| {
-        **property != Property::ASSERTIONS || plan.checks.len() == 1 || assertions::exist(execution)
+        **property != Property::ASSERTIONS
+            || plan.oracle.checks.len() == 1
+            || assertions::exist(execution)
     };
-    plan.checks.iter().filter(applies).map(outcome).collect()
+    plan.oracle.checks.iter().filter(applies).map(outcome).collect()
 }
 
 /// Whether a property reports [each of its flaws](crate::properties::flaws), and not only its first violation.
@@ -262,12 +265,16 @@ pub fn with_run<T>(
 /// See [`linearizable::retold`].
 pub fn retold(plan: &Plan, execution: &Execution) -> Option<(Vec<u64>, Retold)> {
     // The checker would explain the first loss, although that may be allowed.
-    if plan.allowed_loss.is_some() { None } else { linearizable::retold(&plan.terms(), execution) }
+    if plan.oracle.allowed_loss.is_some() {
+        None
+    } else {
+        linearizable::retold(&plan.terms(), execution)
+    }
 }
 
 /// The worst violation that counts. A run may not have waited long enough to show a loss, and still have a milder flaw.
 fn judge(property: Property, plan: &Plan, run: &RecordedRun<'_>) -> Verdict {
-    let found = match plan.target.server.as_ref().and_then(|it| missing_evidence(property, it)) {
+    let found = match plan.target.server().and_then(|it| missing_evidence(property, it)) {
         Some(advice) => vec![chaos_property::Verdict::Unknown(advice.to_owned())],
         None => evaluate_all(property, plan, run),
     };
@@ -295,8 +302,8 @@ fn judge_found(
         }
     }
     if property == Property::LINEARIZABLE
-        && plan.target.server.is_some()
-        && plan.allowed_loss.is_none()
+        && plan.target.server().is_some()
+        && plan.oracle.allowed_loss.is_none()
     {
         let hint = consistency::hint(run, &evidence);
         evidence.summary.extend(hint);
@@ -308,7 +315,7 @@ fn judge_found(
 pub fn misses_time_limit(plan: &Plan, execution: &Recorded) -> bool {
     let is_isolation = |check: &Property| check.name().parse::<Level>().is_ok();
     let mut plan = plan.clone();
-    plan.checks.retain(|check| check.is_timed() || is_isolation(check));
+    plan.oracle.checks.retain(|check| check.is_timed() || is_isolation(check));
     check(&plan, execution, &Budget::default()).iter().any(|outcome| match &outcome.verdict {
         Verdict::Valid => false,
         Verdict::Invalid(violation) if violation.flaw == chaos_node::LOST_COMMIT => true,
@@ -391,9 +398,10 @@ mod tests {
     #[test]
     fn no_load_excuses_a_service_that_stays_unhealthy_for_the_whole_overtime() {
         use chaos_plan::facts::probe::{Probe, Sample, Samples, Stage};
-        use chaos_plan::plan::{Overtime, Plan, Property};
-        let mut plan = Plan { checks: vec![Property::HEALTH], ..plan() };
-        plan.baseline.overtime = Some(Overtime { limit: Overtime::LIMIT, has_deadline: false });
+        use chaos_plan::plan::{Overtime, Property};
+        let mut plan = plan().with_checks(vec![Property::HEALTH]);
+        plan.schedule.wait.overtime =
+            Some(Overtime { limit: Overtime::LIMIT, has_deadline: false });
         let sample = |result| vec![Sample::new(Probe::HealthCheck, chaos_node::NodeId(1), result)];
         let mut sick =
             Samples::execution(Stage::Services, sample(Ok(())), sample(Err(String::new())), &[]);

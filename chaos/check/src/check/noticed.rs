@@ -30,14 +30,14 @@ pub fn noticed(plan: &Plan, execution: &Execution) -> Option<bool> {
     let is_long_cut = |fault: &FaultRecord| {
         let until = fault.ended.unwrap_or(execution.phases.end);
         !fault.cut.is_empty()
-            && fault.applied.is_some_and(|from| from + plan.timeouts.attempt <= until)
+            && fault.applied.is_some_and(|from| from + plan.load.policy.timeouts.attempt <= until)
     };
     Some(
         reacted
-            || (plan.read_each_node && faults.iter().filter(has_effect).any(is_long_cut))
+            || (plan.reads_each_node() && faults.iter().filter(has_effect).any(is_long_cut))
             || has_delayed_work(execution, first)
             || has_failed_request(&execution.history, &during)
-            || has_slow_request(execution, &during, plan.timeouts.attempt),
+            || has_slow_request(execution, &during, plan.load.policy.timeouts.attempt),
     )
 }
 

@@ -68,7 +68,7 @@ impl Reactions {
             drills: execution.phases.drilled.is_some().into(),
         };
         let writes: Vec<_> = timeline.operations.iter().filter_map(Write::of).collect();
-        let role = |node| plan.target.server.as_ref()?.role_of(node);
+        let role = |node| plan.target.server()?.role_of(node);
         for fault in &execution.faults {
             let Some(from) = fault.applied else { continue };
             let (absent, to) = (absent(fault, plan.nodes), fault.ended.unwrap_or(Nanos::MAX));

@@ -10,8 +10,8 @@ use chaos_plan::diagnostic::Recovery;
 use chaos_plan::facts::Recorded;
 use chaos_plan::facts::probe::{Samples, Stage};
 use chaos_plan::faults::before_drill;
-use chaos_plan::plan::Plan;
 use chaos_plan::plan::Property;
+use chaos_plan::plan::{Baseline, Plan, Wait};
 use chaos_property::{Execution, FaultRecord};
 
 /// A stage that is over sooner has only confirmed an earlier recovery. A worker's traffic takes longer to observe.
@@ -43,7 +43,7 @@ pub fn recoveries(plan: &Plan, execution: &Recorded) -> Vec<Recovery> {
 }
 
 fn recovery(plan: &Plan, fault: &FaultRecord, time: Nanos) -> Recovery {
-    let roles = fault.victims.iter().filter_map(|node| plan.target.server.as_ref()?.role_of(*node));
+    let roles = fault.victims.iter().filter_map(|node| plan.target.server()?.role_of(*node));
     Recovery {
         time,
         fault: fault.kind.clone(),
@@ -58,18 +58,21 @@ fn successes_since(execution: &Execution, time: Nanos) -> impl DoubleEndedIterat
 
 /// The value of a test command is its exit code.
 fn next_success(plan: &Plan, execution: &Execution, since: Nanos) -> Option<Nanos> {
-    let has_passed = |event: &&Event| plan.template.is_none() || event.value == Value::Int(0);
+    let has_passed = |event: &&Event| plan.load.template.is_none() || event.value == Value::Int(0);
     successes_since(execution, since).find(has_passed).map(|event| Nanos(event.time.0))
 }
 
 fn fully_recovered(plan: &Plan, execution: &Recorded, since: Nanos) -> Option<Nanos> {
     let (healed, read) = (execution.phases.healed?, execution.phases.recovered?);
     let mut served = next_success(plan, execution, since);
-    if read > healed + plan.settle + PROMPT {
+    if read > healed + plan.oracle.settle + PROMPT {
         served = served.max(Some(read));
     }
     // Nothing else is sampled in the protocols that chaos hosts.
-    if plan.baseline.is_empty() && plan.target.server.is_none() {
+    let is_plain = plan.baseline == Baseline::default()
+        && plan.schedule.wait == Wait::default()
+        && plan.load.timed_keys.is_none();
+    if is_plain && plan.target.server().is_none() {
         return served;
     }
     for (_, samples) in Samples::all(execution) {
@@ -83,7 +86,9 @@ fn fully_recovered(plan: &Plan, execution: &Recorded, since: Nanos) -> Option<Na
         }
     }
     // The drain of leases always waits for one to expire.
-    if plan.lease.is_none() && plan.checks.iter().any(|check| check.stage() == Some(Stage::Drain)) {
+    if plan.oracle.lease.is_none()
+        && plan.oracle.checks.iter().any(|check| check.stage() == Some(Stage::Drain))
+    {
         served = served.max(last_work(execution, read + PROMPT));
     }
     served
@@ -109,7 +114,7 @@ pub fn overtime_to_show(
         }
         _ => Nanos::ZERO,
     };
-    needed.max(plan.settle + plan.time_to_recover()) * 2 + MARGIN
+    needed.max(plan.oracle.settle + plan.time_to_recover()) * 2 + MARGIN
 }
 
 #[cfg(test)]

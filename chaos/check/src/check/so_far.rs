@@ -28,7 +28,7 @@ pub fn final_violation(plan: &Plan, mut so_far: Recorded) -> Option<Property> {
         Property::QUEUE_ONCE,
     ];
     let mut plan = plan.clone();
-    plan.checks.retain(|check| {
+    plan.oracle.checks.retain(|check| {
         of_safety.contains(check)
             || check.has(Trait::ComparesData)
             || check.name().parse::<Level>().is_ok()
@@ -53,7 +53,8 @@ pub fn lacks_writes(plan: &Plan, so_far: &Recorded, round: Nanos) -> bool {
     let budget = Budget { configurations: CONFIGURATIONS, ..Budget::default() };
     let timeline = plan.api_timeline(so_far);
     let run = RecordedRun::new(so_far, &timeline, Terms { settle, ..plan.terms() }, &budget);
-    let checks = plan.checks.iter().filter(|check| check.stage() == Some(Stage::Convergence));
+    let checks =
+        plan.oracle.checks.iter().filter(|check| check.stage() == Some(Stage::Convergence));
     let mut verdicts = checks.flat_map(|check| evaluate_all(*check, plan, &run));
     verdicts
         .any(|found| matches!(found, Verdict::Invalid(evidence) if evidence.time >= Some(round)))
@@ -62,10 +63,10 @@ pub fn lacks_writes(plan: &Plan, so_far: &Recorded, round: Nanos) -> bool {
 /// Whether a final read lacks an acknowledged write in a system whose reads can be stale. Only a later read can distinguish
 /// that from a loss.
 pub fn may_lag(plan: &Plan, so_far: &Execution) -> bool {
-    plan.checks.contains(&Property::LINEARIZABLE)
-        && anomaly::knows(&plan.model)
-        && anomaly::possible_loss(&plan.model, so_far).is_some()
-        && anomaly::proofs(&plan.model, so_far, Nanos::ZERO, plan.serving())
+    plan.oracle.checks.contains(&Property::LINEARIZABLE)
+        && anomaly::knows(&plan.oracle.model)
+        && anomaly::possible_loss(&plan.oracle.model, so_far).is_some()
+        && anomaly::proofs(&plan.oracle.model, so_far, Nanos::ZERO, plan.serving())
             .contains_key(&Anomaly::StaleRead)
 }
 
@@ -81,7 +82,7 @@ mod tests {
     fn a_loss_is_not_final_while_a_disk_fault_may_excuse_it() {
         for (at, expected) in [(2100, None), (2500, Some(Property::LINEARIZABLE))] {
             let (mut plan, mut execution) = history("kv", "put=a put=b get=a");
-            plan.allowed_loss = Some(AllowedLoss::Recent(Nanos::from_millis(200)));
+            plan.oracle.allowed_loss = Some(AllowedLoss::Recent(Nanos::from_millis(200)));
             let disk = fault("disk", (at, at + 100), &[1], &[]);
             execution.faults = vec![FaultRecord { effect: None, ..disk }];
             assert_eq!(final_violation(&plan, execution.into()), expected, "{at}");

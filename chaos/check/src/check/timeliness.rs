@@ -124,10 +124,10 @@ pub(super) fn awaited_in(property: Property, flaw: &str) -> Option<Stage> {
 
 /// The terms of a property. If the final reads were repeated, `settle` lasts until their last complete round.
 pub(super) fn terms<'a>(property: Property, plan: &'a Plan, execution: &Recorded) -> Terms<'a> {
-    let is_repeated =
-        plan.baseline.awaits_convergence && Check::of(property).stage == Some(Stage::Convergence);
+    let is_repeated = plan.schedule.wait.awaits_convergence
+        && Check::of(property).stage == Some(Stage::Convergence);
     let settle = if is_repeated { time_to_converge(execution) } else { None };
-    Terms { settle: settle.unwrap_or(plan.settle), ..plan.terms() }
+    Terms { settle: settle.unwrap_or(plan.oracle.settle), ..plan.terms() }
 }
 
 /// How long after the faults the last complete round of final reads began, if they were repeated.
@@ -192,7 +192,7 @@ fn doubt<'a>(
 
 /// Whether a run without a stated deadline has waited for its whole time, or another run has done that in its place.
 fn has_waited_in_vain(plan: &Plan, execution: &Recorded) -> bool {
-    let Some((overtime, healed)) = plan.baseline.overtime.zip(execution.phases.healed) else {
+    let Some((overtime, healed)) = plan.schedule.wait.overtime.zip(execution.phases.healed) else {
         return false;
     };
     let is_shortened = |diagnostic| matches!(diagnostic, Diagnostic::WaitShortened { .. });
@@ -235,7 +235,7 @@ impl TimeLimit {
                 Some(ScriptEnd::Failed(step)) if late(step.time.saturating_sub(step.entered))),
             // An overlap that clients have seen has three facts, and does not depend on when chaos read a log.
             (TimeLimit::Overlap, Some(evidence)) => {
-                match (&evidence.facts[..], &plan.target.server) {
+                match (&evidence.facts[..], plan.target.server()) {
                     ([from, to], Some(server)) => {
                         to.time - from.time <= overlap::tolerance(server) + execution.lag * 2
                     }
@@ -255,7 +255,7 @@ fn with_drain_deadline(mut verdict: Verdict, plan: &Plan, execution: &Recorded) 
         (Verdict::Invalid(evidence), _) if evidence.time > Some(due) => {
             evidence.summary += &format!(
                 ". `recovery` allows {} without progress, and chaos waited {} more to distinguish lost work from late work",
-                plan.recovery,
+                plan.oracle.recovery,
                 span(execution.phases.end.saturating_sub(due))
             );
             verdict
@@ -265,7 +265,7 @@ fn with_drain_deadline(mut verdict: Verdict, plan: &Plan, execution: &Recorded) 
                 "nothing was lost, but accepted work was done only {} after the faults ended, and `recovery` allows {} \
                  without progress. Raise `recovery`, or remove it",
                 span(done.saturating_sub(healed)),
-                plan.recovery
+                plan.oracle.recovery
             );
             let facts = [
                 (healed, "all faults were over"),

@@ -9,7 +9,7 @@ use chaos_node::{Nanos, NodeId, Rng};
 use chaos_plan::faults::before_drill;
 use chaos_plan::faults::kill::Kill;
 use chaos_plan::faults::{self, Fault, NodeSpec};
-use chaos_plan::plan::{Moment, Plan, PlannedFault};
+use chaos_plan::plan::{Ending, Moment, Plan, PlannedFault};
 use chaos_property::{Execution, FaultRecord};
 use std::collections::BTreeSet;
 
@@ -167,15 +167,17 @@ impl Classifier<'_> {
     pub(super) fn restricted(&self, execution: &Execution, kept: &Needs) -> Plan {
         let (mut plan, records) = with_records(self.plan, execution);
         let drill = &execution.faults[before_drill(execution).len()..];
-        for (planned, record) in std::mem::take(&mut plan.faults).into_iter().zip(records) {
+        let mut timetable = Vec::new();
+        for (planned, record) in plan.faults().iter().zip(records) {
             let faults = record.map(|it| self.parts(&planned.fault, it, kept)).unwrap_or_default();
-            plan.faults
+            timetable
                 .extend(faults.into_iter().map(|fault| PlannedFault { fault, ..planned.clone() }));
         }
+        plan.set_faults(timetable);
         if drill.is_empty() || !drill.iter().all(|it| self.of(it).is_subset(kept)) {
-            (plan.drill, plan.tour) = (Vec::new(), Vec::new());
+            plan.schedule.ending = Ending::None;
         }
-        if let Some(machine) = &mut plan.machine {
+        if let Some(machine) = &mut plan.exact.machine {
             (machine.loops, machine.minimal) = (None, false);
         }
         plan
@@ -202,7 +204,7 @@ impl Classifier<'_> {
 
     /// The needs of a fault before it is injected. Victims that depend on the run are left out.
     fn predicted(&self, planned: &PlannedFault) -> Needs {
-        let (kind, server) = (planned.fault.kind(), self.plan.target.server.as_ref());
+        let (kind, server) = (planned.fault.kind(), self.plan.target.server());
         let is_exposed = |node: &NodeId| server.is_none_or(|it| it.exposes(*node, kind));
         let nodes: Vec<_> = (1..=self.plan.nodes).map(NodeId).filter(is_exposed).collect();
         let victims = match planned.fault.clone().victims_mut() {
@@ -227,7 +229,7 @@ pub fn with_records<'e>(
         true => of_steps.next(),
         false => records.iter().find(|record| record.index == index),
     };
-    let records = (0..executed.faults.len()).map(record).collect();
+    let records = (0..executed.faults().len()).map(record).collect();
     (executed, records)
 }
 
@@ -237,24 +239,24 @@ pub fn class_name(kind: &str) -> Option<&'static str> {
 }
 
 fn roles(plan: &Plan) -> usize {
-    plan.target.server.as_ref().map_or(0, |server| server.roles.len())
+    plan.target.server().map_or(0, |server| server.roles.len())
 }
 
 /// The role or service of a node as a part of an id, unless all nodes are equal.
 pub(super) fn service(plan: &Plan, node: NodeId) -> Option<String> {
-    let role = plan.target.server.as_ref()?.role_of(node)?;
+    let role = plan.target.server()?.role_of(node)?;
     (roles(plan) > 1).then(|| slug(&role.name))
 }
 
 /// Removes the faults of one need of a finding, if the plan has all of them and keeps other faults.
 pub fn avoid(plan: &mut Plan, known: &Id) {
     let classifier = Classifier { plan, crashed: None };
-    let predicted: Vec<Needs> = plan.faults.iter().map(|it| classifier.predicted(it)).collect();
+    let predicted: Vec<Needs> = plan.faults().iter().map(|it| classifier.predicted(it)).collect();
     let Some(avoided) = strongest(&known.needs).pop_last() else { return };
     let has_all = known.needs.iter().all(|need| predicted.iter().any(|it| it.contains(need)));
     if has_all && predicted.iter().any(|it| !it.contains(&avoided)) {
         let mut predicted = predicted.iter();
-        plan.faults.retain(|_| predicted.next().is_some_and(|it| !it.contains(&avoided)));
+        plan.retain_faults(|_| predicted.next().is_some_and(|it| !it.contains(&avoided)));
     }
 }
 

@@ -94,7 +94,7 @@ fn set_ending_with(last_read: &str) -> (Plan, Execution) {
     execution.history.iter_mut().for_each(|event| event.node = Some("n1".to_owned()));
     execution.phases.end = Nanos::from_secs(9);
     let checks = vec![Property::named("same-set").unwrap()];
-    (Plan { checks, settle: Nanos::ZERO, ..plan }, execution)
+    (plan.with_checks(checks).edited(|new| new.oracle.settle = Nanos::ZERO), execution)
 }
 
 #[test]
@@ -136,7 +136,10 @@ fn an_accepted_stale_read_covers_no_write_that_the_final_read_of_one_node_lacks(
         let (plan, execution) =
             history("kv", &format!("put=a put=b get=a get=b put=c get={last_read}"));
         for allowed_loss in [None, Some(AllowedLoss::Recent(Nanos::from_millis(100)))] {
-            let plan = Plan { nodes: 3, allowed_loss, ..plan.clone() };
+            let plan = plan.clone().edited(|new| {
+                new.nodes = 3;
+                new.oracle.allowed_loss = allowed_loss;
+            });
             assert_eq!(open(plan, execution.clone(), accepted), expected);
         }
     }
@@ -174,7 +177,7 @@ fn each_crash_site_counts_and_its_line_does_not() {
     };
     let nodes =
         ["open (db.js:14:1)", "open (db.js:15:1)", "send (mail.js:3:1)"].map(crashed).into();
-    let plan = Plan { checks: vec![Property::NO_CRASH], ..plan() };
+    let plan = plan().with_checks(vec![Property::NO_CRASH]);
     let case = case(plan, Execution { nodes, ..Execution::default() }, &["no-crash/db.js:open"]);
     let open = case.open().filter(|failure| failure.id != id("no-crash/db.js:open"));
     let open: Vec<_> = open.map(|failure| failure.title.to_string()).collect();
@@ -198,7 +201,7 @@ fn a_crash_names_the_outage_during_which_it_happened() {
             ],
             ..Execution::default()
         };
-        let plan = Plan { checks: vec![Property::NO_CRASH], ..plan() };
+        let plan = plan().with_checks(vec![Property::NO_CRASH]);
         assert_eq!(case(plan, execution, &[]).failures[0].title.trigger, trigger);
     }
 }
@@ -208,13 +211,14 @@ fn with_faults(kinds: &[&str]) -> (Plan, Execution) {
     for (index, kind) in kinds.iter().enumerate() {
         let planned =
             serde_json::from_value(serde_json::json!({ *kind: { "victims": "n2" } })).unwrap();
-        plan.faults.push(PlannedFault {
+        let planned = PlannedFault {
             at: Nanos(1),
             when: Moment::Anytime,
             lasts: Nanos(1),
             fault: planned,
             draw: 0,
-        });
+        };
+        plan.set_faults([plan.faults(), &[planned]].concat());
         execution.faults.push(FaultRecord { index, ..fault(kind, (1, 2), &[2], &[]) });
     }
     (plan, execution)
@@ -229,8 +233,8 @@ fn a_restricted_plan_keeps_the_restart_of_a_wipe() {
         Vec::from_iter(restricted.all_faults().cloned())
     };
     assert_eq!(kept("x"), []);
-    assert_eq!(kept("x@network"), [plan.faults[0].fault.clone()]);
-    assert_eq!(kept("x@wipe"), [plan.faults[1].fault.clone()]);
+    assert_eq!(kept("x@network"), [plan.faults()[0].fault.clone()]);
+    assert_eq!(kept("x@wipe"), [plan.faults()[1].fault.clone()]);
     assert_eq!(kept("x@restart"), [Kill { victims: NodeSpec::Node(NodeId(2)) }.into()]);
 }
 
@@ -290,7 +294,7 @@ fn a_read_may_go_back_while_a_write_is_pending() {
         clients.did(1, (20, 30), ("get", "x", Value::Nil), Ok(2.into()));
         clients.did(1, (40, 50), ("get", "x", Value::Nil), Ok(1.into()));
     });
-    let plan = Plan { checks: vec![Property::LINEARIZABLE], ..plan() };
+    let plan = plan().with_checks(vec![Property::LINEARIZABLE]);
     let failure = &case(plan, execution, &[]).failures[0];
     assert_eq!(failure.title.headline, "A read goes back to an older value");
     assert_eq!(failure.id, id("linearizable/unclassified"));

@@ -71,7 +71,7 @@ pub(super) fn headline_in_run(violation: &Violation, plan: &Plan, execution: &Ex
     if violation.property == Property::SCRIPT
         && let Some(ScriptEnd::Failed(ScriptFailure { step, line: line @ 1.., .. })) =
             &execution.script
-        && let Some(step) = step.checked_sub(1).and_then(|index| plan.script.get(index))
+        && let Some(step) = step.checked_sub(1).and_then(|index| plan.script().get(index))
     {
         format!("The step `{}` in line {line} fails", step.act.keyword())
     } else if violation.property == Property::PROMISES
@@ -79,7 +79,7 @@ pub(super) fn headline_in_run(violation: &Violation, plan: &Plan, execution: &Ex
     {
         plan.target.names().apply(&mut headline);
         headline
-    } else if plan.allowed_loss == Some(AllowedLoss::Messages)
+    } else if plan.oracle.allowed_loss == Some(AllowedLoss::Messages)
         && AllowedLoss::Messages.weakens(violation.property)
         && !is_final(violation)
     {

@@ -123,7 +123,7 @@ pub(super) fn symptoms(plan: &Plan, execution: &Recorded, outcomes: &[Outcome]) 
         let execution = &*crate::check::allowed_loss::messages::apply(plan, property, execution);
         if property == Property::NO_CRASH {
             all.extend(crashes(plan, execution));
-        } else if property == Property::LINEARIZABLE && anomaly::knows(&plan.model) {
+        } else if property == Property::LINEARIZABLE && anomaly::knows(&plan.oracle.model) {
             all.extend(anomalies(first, plan, execution));
         } else if property == Property::HEALTH {
             all.extend(unhealthy(first, plan));
@@ -160,7 +160,7 @@ pub(super) fn symptoms(plan: &Plan, execution: &Recorded, outcomes: &[Outcome]) 
 fn with_refused_write(mut all: Vec<Symptom>, plan: &Plan, execution: &Recorded) -> Vec<Symptom> {
     let operations = Timeline::of(execution).operations;
     let found = all.iter().enumerate().find_map(|(place, symptom)| {
-        Some((place, RefusedWrite::behind(&plan.model, &operations, &symptom.violation)?))
+        Some((place, RefusedWrite::behind(&plan.oracle.model, &operations, &symptom.violation)?))
     });
     let Some((place, refused)) = found else { return all };
     let Symptom { mut violation, id, .. } = all.remove(place);
@@ -168,7 +168,7 @@ fn with_refused_write(mut all: Vec<Symptom>, plan: &Plan, execution: &Recorded) 
     let advice = format!(". {}", refused.advice(plan));
     violation.summary.push_str(&advice);
     plan.target.names().apply(&mut violation.summary);
-    let alone = Plan { checks: vec![violation.property], ..plan.clone() };
+    let alone = plan.clone().with_checks(vec![violation.property]);
     let rest = without_refusals(execution);
     let outcomes = check(&alone, &rest, &Budget { configurations: 100_000, ..Budget::default() });
     if !outcomes.iter().any(|outcome| matches!(outcome.verdict, Verdict::Unknown(_))) {
@@ -236,9 +236,9 @@ fn anomalies(first: &Violation, plan: &Plan, execution: &Execution) -> Vec<Sympt
         plan.target.names().apply(&mut violation.summary);
         violation
     };
-    let mut proofs = Vec::from_iter(match plan.allowed_loss {
-        Some(_) => anomaly::of_read(&plan.model, execution, seen),
-        None => anomaly::proofs(&plan.model, execution, seen, plan.serving()),
+    let mut proofs = Vec::from_iter(match plan.oracle.allowed_loss {
+        Some(_) => anomaly::of_read(&plan.oracle.model, execution, seen),
+        None => anomaly::proofs(&plan.oracle.model, execution, seen, plan.serving()),
     });
     proofs.sort_by_key(|(_, read)| anomaly::ended(read));
     let is_explained = proofs.first().is_some_and(|(_, read)| anomaly::ended(read) <= seen);
@@ -247,7 +247,7 @@ fn anomalies(first: &Violation, plan: &Plan, execution: &Execution) -> Vec<Sympt
         all.push(Symptom::plain(first.clone()));
     } else if proofs.is_empty() {
         // It shares the id of other unclassified histories, because workloads have accepted it by that.
-        let headline = if anomaly::goes_back(&plan.model, execution, seen) {
+        let headline = if anomaly::goes_back(&plan.oracle.model, execution, seen) {
             "A read goes back to an older value".to_owned()
         } else {
             title::headline(first)
@@ -261,21 +261,22 @@ fn anomalies(first: &Violation, plan: &Plan, execution: &Execution) -> Vec<Sympt
         // The checker's counterexample stands for the first anomaly.
         let violation =
             if all.is_empty() { first.clone() } else { by_read(&read, anomaly.defect()) };
-        let (name, headline) = anomaly.names(&plan.model);
+        let (name, headline) = anomaly.names(&plan.oracle.model);
         all.push(Symptom::named(violation, &[name], headline.to_owned()));
     }
     if may_hide_loss
-        && let Some(read) = &anomaly::possible_loss(&plan.model, execution)
+        && let Some(read) = &anomaly::possible_loss(&plan.oracle.model, execution)
         && plan
+            .oracle
             .allowed_loss
-            .is_none_or(|allowed| anomaly::exceeds(&plan.model, execution, read, allowed))
+            .is_none_or(|allowed| anomaly::exceeds(&plan.oracle.model, execution, read, allowed))
     {
         let (violation, headline) =
             (by_read(read, Anomaly::LostWrite.defect()), title::headline(first));
         let symptom = Symptom::named(violation, &[anomaly::UNCLASSIFIED], headline);
         all.push(Symptom { place: Nanos::MAX, ..symptom });
     }
-    if let Some(read) = anomaly::corrupt_read(&plan.model, execution)
+    if let Some(read) = anomaly::corrupt_read(&plan.oracle.model, execution)
         && anomaly::ended(&read) > seen
     {
         let mut violation = by_read(&read, "no client wrote");
@@ -290,9 +291,9 @@ fn anomalies(first: &Violation, plan: &Plan, execution: &Execution) -> Vec<Sympt
 fn lost_commit(first: &Violation, plan: &Plan, execution: &Recorded) -> Vec<Symptom> {
     let (mut lost, mut earlier) = (Symptom::plain(first.clone()), execution.clone());
     let healed = execution.phases.healed.unwrap_or(Nanos::MAX);
-    let clients = plan.clients.len() as u64;
+    let clients = plan.load.clients.len() as u64;
     earlier.history.retain(|event| event.process < clients || event.time.0 < healed.0);
-    let alone = Plan { checks: vec![first.property], ..plan.clone() };
+    let alone = plan.clone().with_checks(vec![first.property]);
     let outcome = check(&alone, &earlier, &Budget::default()).pop();
     let Some(Outcome { verdict: Verdict::Invalid(other), .. }) = outcome else { return vec![lost] };
     let other = Symptom::plain(*other);
@@ -350,7 +351,7 @@ fn others(first: &Violation, plan: &Plan, execution: &Recorded) -> Vec<Evidence>
             }
             // A plan with a focus is about one test.
             Note::Command(CommandEnd { result: CommandResult::Failed(failure), .. })
-                if property == Property::TESTS && plan.focus.is_none() =>
+                if property == Property::TESTS && plan.load.focus.is_none() =>
             {
                 for (test, summary) in
                     [(failure.kind, failure.summary)].into_iter().chain(failure.others)
@@ -389,13 +390,12 @@ fn others(first: &Violation, plan: &Plan, execution: &Recorded) -> Vec<Evidence>
     }
     if property == Property::INVARIANTS {
         for invariant in
-            plan.invariants.iter().skip_while(|it| flaw(&it.name) != first.flaw).skip(1)
+            plan.oracle.invariants.iter().skip_while(|it| flaw(&it.name) != first.flaw).skip(1)
         {
-            let alone = Plan {
-                checks: vec![property],
-                invariants: vec![invariant.clone()],
-                ..plan.clone()
-            };
+            let alone = plan
+                .clone()
+                .with_checks(vec![property])
+                .edited(|new| new.oracle.invariants = vec![invariant.clone()]);
             if let Some(Outcome { verdict: Verdict::Invalid(it), .. }) =
                 check(&alone, execution, &Budget::default()).pop()
             {

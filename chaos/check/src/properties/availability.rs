@@ -26,7 +26,7 @@ pub(crate) static PROPERTY: Definition = Definition {
 
 pub(crate) fn of_plan(plan: &Plan, run: &RecordedRun<'_>) -> Verdict {
     match plan.failover_limit() {
-        None if plan.target.server.is_none() => check(run, &Connections::of_plan(plan, run)),
+        None if plan.target.server().is_none() => check(run, &Connections::of_plan(plan, run)),
         None => with_writes(plan, run),
         limit => {
             let terms = Terms { failover: run.terms.failover.and(limit), ..run.terms };
@@ -154,7 +154,7 @@ mod tests {
     use chaos_node::Nanos;
     use chaos_plan::faults::NodeSpec;
     use chaos_plan::faults::slow_link::SlowLink;
-    use chaos_plan::plan::{Moment, Plan, PlannedFault, RULES};
+    use chaos_plan::plan::{Moment, PlannedFault, Rules};
     use chaos_property::{Execution, FaultRecord, NodeRecord, Phases, Verdict};
 
     const MS: fn(u64) -> Nanos = Nanos::from_millis;
@@ -184,8 +184,8 @@ mod tests {
     }
 
     fn check(execution: &Execution) -> Verdict {
-        let mut plan = Plan { failover: Some(MS(500)), ..plan() };
-        plan.timeouts.operation = MS(500);
+        let mut plan = plan().edited(|new| new.oracle.failover = Some(MS(500)));
+        plan.load.policy.timeouts.operation = MS(500);
         judge(&PROPERTY, &plan, execution)
     }
 
@@ -219,8 +219,11 @@ mod tests {
             let slow_link = SlowLink { victims: NodeSpec::All, delay: MS(delay) }.into();
             let (at, lasts, when) = (MS(900), MS(200), Moment::Anytime);
             let faults = vec![PlannedFault { at, when, lasts, fault: slow_link, draw: 0 }];
-            let mut plan = Plan { rules: RULES, failover: Some(MS(500)), faults, ..plan() };
-            plan.timeouts.operation = MS(500);
+            let mut plan = plan().with_faults(faults).edited(|new| {
+                new.id.rules = Rules::CURRENT;
+                new.oracle.failover = Some(MS(500));
+            });
+            plan.load.policy.timeouts.operation = MS(500);
             let records = [fault("slow-link", (900, 1100), &[1, 2, 3, 4, 5], &[])];
             let execution = run(2400, &records).into();
             crate::check::with_run(&plan, &execution, |run| super::of_plan(&plan, run))
@@ -231,8 +234,11 @@ mod tests {
 
     #[test]
     fn a_restarted_server_counts_once_it_has_had_the_time_to_recover() {
-        let mut plan = Plan { failover: Some(MS(500)), recovery: MS(3000), ..plan() };
-        plan.timeouts.operation = MS(500);
+        let mut plan = plan().edited(|new| {
+            new.oracle.failover = Some(MS(500));
+            new.oracle.recovery = MS(3000);
+        });
+        plan.load.policy.timeouts.operation = MS(500);
         let faults = [deaf(1100, 8000), fault("kill", (900, 1100), &[2, 3], &[])];
         let served_at = |time| {
             crate::check::with_run(&plan, &run(time, &faults).into(), |run| {

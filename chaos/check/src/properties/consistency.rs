@@ -274,7 +274,7 @@ mod tests {
     use crate::testing::{Clients, judge, plan};
     use chaos_checker::{Budget, EventType, Value};
     use chaos_node::Nanos;
-    use chaos_plan::plan::Plan;
+
     use chaos_property::{Execution, Verdict};
 
     /// Operations one after the other, each as its client, name and value. The faults end before the last.
@@ -300,7 +300,7 @@ mod tests {
     }
 
     fn held(model: &str, operations: &[(u64, &str, &str)]) -> [bool; 3] {
-        let plan = Plan { model: model.to_owned(), ..plan() };
+        let plan = plan().edited(|new| new.oracle.model = model.to_owned());
         [&EVENTUAL, &READ_YOUR_WRITES, &MONOTONIC_READS].map(|level| {
             let verdict = judge(level, &plan, &history(operations));
             assert!(!matches!(verdict, Verdict::Unknown(_)), "{verdict:?}");
@@ -352,8 +352,10 @@ mod tests {
 
     #[test]
     fn a_violation_of_linearizability_advises_a_weaker_level_if_reads_only_lag() {
-        let mut plan = Plan { checks: vec![Property::LINEARIZABLE], ..plan() };
-        plan.target.server = serde_json::from_str(r#"{ "api": "kv", "patience": 1 }"#).unwrap();
+        let mut plan = plan().with_checks(vec![Property::LINEARIZABLE]);
+        plan.target.system = chaos_plan::plan::System::Server(
+            serde_json::from_str(r#"{ "api": "kv", "patience": 1 }"#).unwrap(),
+        );
         let summary = |last| {
             let history =
                 history(&[(0, "put", "1"), (0, "put", "2"), (0, "get", "1"), (1, "get", last)]);
@@ -367,7 +369,7 @@ mod tests {
     fn a_remove_that_failed_or_preceded_the_add_excuses_nothing() {
         let (add, remove, read) = ((0, "add", "1"), (2, "remove", "1"), (0, "read", ""));
         assert_eq!(held("set", &[remove, add, read]), [false, false, true]);
-        let plan = Plan { model: "set".to_owned(), ..plan() };
+        let plan = plan().edited(|new| new.oracle.model = "set".to_owned());
         let mut execution = history(&[add, remove, read]);
         execution.history[3].kind = EventType::Info;
         assert_eq!(judge(&READ_YOUR_WRITES, &plan, &execution), Verdict::Valid);

@@ -62,7 +62,7 @@ mod tests {
 
     fn judged(messages: u64) -> Verdict {
         let mut plan = plan();
-        plan.messages_per_operation = Some(2);
+        plan.oracle.messages_per_operation = Some(2);
         judge(&PROPERTY, &plan, &execution(messages))
     }
 
@@ -79,7 +79,7 @@ mod tests {
     fn costs_are_measured_from_the_history() {
         let mut plan = plan();
         assert_eq!(Costs::of(&plan, &execution(9)).unwrap().until_everywhere, None);
-        plan.checks = Property::named("same-set").into_iter().collect();
+        plan.oracle.checks = Property::named("same-set").into_iter().collect();
         let costs = Costs::of(&plan, &execution(9)).unwrap();
         assert_eq!((costs.messages, costs.operations), (9, 4));
         assert_eq!(costs.latency, Span { median: MS(10), longest: MS(30) });

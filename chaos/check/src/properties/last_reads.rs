@@ -107,7 +107,10 @@ pub(super) mod tests {
             drilled: None,
             end: MS(2_000),
         };
-        (Plan { settle: MS(100), ..plan() }, Execution { phases, ..Clients::execution(script) })
+        (
+            plan().edited(|new| new.oracle.settle = MS(100)),
+            Execution { phases, ..Clients::execution(script) },
+        )
     }
 
     /// Judges a run that ended with its faults.
@@ -115,7 +118,7 @@ pub(super) mod tests {
         let end = MS(1_000);
         let phases = Phases { healed: Some(end), end, ..Phases::default() };
         let mut plan = plan();
-        plan.settle = MS(100);
+        plan.oracle.settle = MS(100);
         judge(property, &plan, &Execution { phases, ..Execution::default() })
     }
 }

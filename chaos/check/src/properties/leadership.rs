@@ -137,7 +137,7 @@ mod tests {
     use super::PROPERTY;
     use crate::testing::{fault, invalid, is_unknown, is_valid, judge, plan};
     use chaos_node::{Nanos, NodeId, Observation, Role};
-    use chaos_plan::plan::Plan;
+
     use chaos_property::{Execution, FaultRecord, NodeRecord, Phases, Traced, Verdict};
 
     const MS: fn(u64) -> Nanos = Nanos::from_millis;
@@ -162,7 +162,7 @@ mod tests {
     }
 
     fn judge_with(execution: &Execution) -> Verdict {
-        judge(&PROPERTY, &Plan { failover: Some(MS(500)), ..plan() }, execution)
+        judge(&PROPERTY, &plan().edited(|new| new.oracle.failover = Some(MS(500))), execution)
     }
 
     /// n5 returns at 1 s and takes over from n2.

@@ -341,7 +341,7 @@ mod tests {
     #[test]
     fn a_lock_that_is_not_linearizable_keeps_the_id_of_earlier_releases() {
         let execution = history("acquire a 0 5 true, release a 10 15 true, acquire b 50 60 false");
-        let plan = chaos_plan::plan::Plan { model: "mutex".to_owned(), ..plan() };
+        let plan = plan().edited(|new| new.oracle.model = "mutex".to_owned());
         let verdict =
             crate::testing::judge(&super::super::linearizable::PROPERTY, &plan, &execution);
         assert_eq!(crate::testing::invalid(verdict).flaw, "stale-or-lost-value");

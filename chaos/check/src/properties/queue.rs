@@ -71,8 +71,8 @@ struct Missing<'q, 'a> {
 /// How many accepted messages were never delivered, and do not violate `queue-delivery` only because a dequeue with an
 /// unknown outcome may have taken them.
 pub fn excused_losses(plan: &Plan, execution: &Recorded) -> u64 {
-    if plan.allowed_loss.is_some()
-        || plan.checks.iter().all(|property| property.name() != DELIVERY.name)
+    if plan.oracle.allowed_loss.is_some()
+        || plan.oracle.checks.iter().all(|property| property.name() != DELIVERY.name)
     {
         return 0;
     }
@@ -289,7 +289,7 @@ mod tests {
     use chaos_node::Nanos;
     use chaos_plan::facts::Recorded;
     use chaos_plan::facts::notes::{self, Exchange, Note};
-    use chaos_plan::plan::Plan;
+
     use chaos_property::{Definition, Execution, NodeRecord, Verdict};
 
     /// HTTP requests that follow each other: `+a` enqueues, `-a` dequeues, `=a` acknowledges, and `-.` finds
@@ -390,8 +390,7 @@ mod tests {
 
     #[test]
     fn excused_losses_are_counted() {
-        let plan =
-            Plan { checks: serde_json::from_str(r#"["queue-delivery"]"#).unwrap(), ..plan() };
+        let plan = plan().with_checks(serde_json::from_str(r#"["queue-delivery"]"#).unwrap());
         let count = |steps| excused_losses(&plan, &execution(steps));
         assert_eq!(count("+a -.? -a -."), 0);
         assert_eq!(count("+a +b -.? -.? -.? -."), 2);

@@ -49,7 +49,7 @@ pub(crate) fn of_plan(plan: &Plan, deadline: Deadline, run: &RecordedRun<'_>) ->
         && plan.baseline.survives_death
         && evidence.flaw == "majority-did-not-serve"
     {
-        evidence.summary += match plan.baseline.silence {
+        evidence.summary += match plan.schedule.silence {
             Some(Silence::Vanish) => {
                 ". A control in which its name still resolved did serve, so look at failed lookups"
             }

@@ -60,7 +60,7 @@ mod tests {
     use super::PROPERTY;
     use crate::testing::{Trace, invalid, is_unknown, is_valid, judge, plan};
     use chaos_node::Nanos;
-    use chaos_plan::plan::Plan;
+
     use chaos_property::Execution;
 
     /// `changes` of leader within a second.
@@ -77,7 +77,7 @@ mod tests {
 
     #[test]
     fn the_limit_may_be_reached() {
-        let plan = Plan { leader_changes: Some(240), ..plan() };
+        let plan = plan().edited(|new| new.oracle.leader_changes = Some(240));
         is_valid(&judge(&PROPERTY, &plan, &run(4)));
         invalid(judge(&PROPERTY, &plan, &run(5)));
     }

@@ -21,7 +21,7 @@ pub(crate) static PROPERTY: Definition = Definition {
 
 /// The plan says how much the user's server reports.
 pub(crate) fn check(plan: Option<&Plan>, run: &RecordedRun<'_>) -> Verdict {
-    let server = plan.and_then(|plan| plan.target.server.as_ref());
+    let server = plan.and_then(|plan| plan.target.server());
     let winners_are_silent = server.is_some_and(presumes_leaders);
     let view = match settled::view(run) {
         Ok(view) => view,
@@ -37,7 +37,7 @@ pub(crate) fn check(plan: Option<&Plan>, run: &RecordedRun<'_>) -> Verdict {
         return Verdict::Unknown("no node reported its role".to_owned());
     }
     // Two leaders violate `agreement` too, which has the id that workloads may accept.
-    let is_covered = plan.is_some_and(|plan| plan.checks.contains(&Property::AGREEMENT));
+    let is_covered = plan.is_some_and(|plan| plan.oracle.checks.contains(&Property::AGREEMENT));
     if server.is_some() && !is_covered && view.leaders().len() > 1 {
         return split_brain(&view);
     }

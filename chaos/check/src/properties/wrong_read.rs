@@ -127,13 +127,13 @@ mod tests {
     use crate::testing::{Clients, invalid, judge, plan};
     use chaos_checker::Value;
     use chaos_node::Nanos;
-    use chaos_plan::plan::Plan;
 
     /// The faults end at 45 ms.
     fn summary(model: &str, script: impl FnOnce(&mut Clients)) -> String {
         let mut execution = Clients::execution(script);
         execution.phases.healed = Some(Nanos::from_millis(45));
-        invalid(judge(&PROPERTY, &Plan { model: model.into(), ..plan() }, &execution)).summary
+        invalid(judge(&PROPERTY, &plan().edited(|new| new.oracle.model = model.into()), &execution))
+            .summary
     }
 
     /// Adds 5 and perhaps removes it. Then n1 and n2 return a set with or without it.

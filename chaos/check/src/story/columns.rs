@@ -95,7 +95,7 @@ pub fn lines(run: &Run<'_>, look: &Look) -> Vec<String> {
     let topics: Vec<_> = topics.iter().map(|topic| text::shortened(topic, 30)).collect();
     let plan = run.plan;
     let mutant = plan.target.mutant.as_ref().map_or(String::new(), |m| format!(", mutant {m}"));
-    let what = format!("{}{mutant}, {}, in {}", plan.workload, plan.name(), run.world);
+    let what = format!("{}{mutant}, {}, in {}", plan.id.workload, plan.name(), run.world);
     let topics = format!("topics: {}", topics.join(", "));
     let mut lines: Vec<String> =
         [what, topics].iter().map(|line| text::one_line(line).into_owned()).collect();
@@ -227,7 +227,7 @@ fn phases(run: &Run<'_>, items: &mut Vec<Item>) {
     let named = [
         (phases.ready, "the cluster is ready: clients and faults start"),
         (phases.healed, "all faults are over"),
-        (phases.recovered.filter(|_| !run.plan.final_reads.is_empty()), recovered),
+        (phases.recovered.filter(|_| !run.plan.load.final_reads.is_empty()), recovered),
         (phases.drilled, "the drill is over: the cluster served after each death"),
         (Some(phases.end), "the end"),
     ];

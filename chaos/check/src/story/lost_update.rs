@@ -24,7 +24,7 @@ impl LostUpdate {
         violation: &Violation,
         operations: &[Operation],
     ) -> Option<LostUpdate> {
-        if violation.property != Property::LINEARIZABLE || run.plan.model != "counter" {
+        if violation.property != Property::LINEARIZABLE || run.plan.oracle.model != "counter" {
             return None;
         }
         let read = operations

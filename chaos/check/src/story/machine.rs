@@ -20,7 +20,7 @@ pub const MANY_EVENTS: usize = 16;
 /// The cause of a shrunk failure, faults at I/O points, and the threads of a command that hangs. Lines that belong to the one before are
 /// indented.
 pub fn explanation(plan: &Plan, execution: &Recorded) -> Vec<String> {
-    let Some(machine) = plan.machine.as_deref() else { return conditions(plan, execution) };
+    let Some(machine) = plan.exact.machine.as_deref() else { return conditions(plan, execution) };
     let log = MachineLog::of(execution);
     let programs: BTreeSet<_> = log.events.iter().map(|event| &event.program).collect();
     let names_programs = programs.len() > 1 || !plan.target.is_test();
@@ -51,17 +51,17 @@ pub fn explanation(plan: &Plan, execution: &Recorded) -> Vec<String> {
 fn conditions(plan: &Plan, execution: &Execution) -> Vec<String> {
     let is_aimed = |it: &PlannedFault| matches!(it.when, Moment::Point { .. } | Moment::Startup);
     let watches = plan.kind() != PlanKind::Generated
-        && plan.script.iter().any(|step| matches!(step.act, Act::Watch { .. }));
+        && plan.script().iter().any(|step| matches!(step.act, Act::Watch { .. }));
     let aimed = execution.faults.iter().filter(|record| match record.applied {
         // The fault of a step is attempted when its `watch` begins.
         Some(applied) if watches => applied > record.attempted,
-        Some(_) => plan.faults.get(record.index).is_some_and(is_aimed),
+        Some(_) => plan.faults().get(record.index).is_some_and(is_aimed),
         None => false,
     });
     let mut lines: Vec<String> = aimed.map(|fault| format!("fault: {}", fault.what)).collect();
     lines.iter_mut().for_each(|line| plan.target.names().apply(line));
-    if plan.max_value_size > 0 {
-        let size = ValueSize(plan.max_value_size);
+    if plan.load.max_value_size > 0 {
+        let size = ValueSize(plan.load.max_value_size);
         lines.push(format!(
             "values: padded to various sizes up to {size}, and shown without the padding"
         ));

@@ -96,7 +96,7 @@ impl<'a> Run<'a> {
 
     /// Whether the cluster counts as recovered before the keys that chaos has added are read.
     pub fn reads_after_recovery(&self) -> bool {
-        self.plan.baseline.timed_keys.is_some_and(|timed| timed < self.plan.final_reads.len())
+        self.plan.load.timed_keys.is_some_and(|timed| timed < self.plan.load.final_reads.len())
     }
 }
 

@@ -38,9 +38,9 @@ impl Sample {
 /// The leader of term 1 is isolated, another one is elected, and the old one serves a stale read.
 pub fn stale_read() -> Sample {
     let mut plan = plan();
-    plan.seed = 17;
+    plan.id.seed = 17;
     plan.target.mutant = Some("deposed-leader-read".to_owned());
-    plan.final_reads = KEYS.map(Into::into).to_vec();
+    plan.load.final_reads = KEYS.map(Into::into).to_vec();
     Sample::judged(plan, execution())
 }
 
@@ -60,7 +60,7 @@ pub fn two_leaders() -> Sample {
 /// A run with this text wherever nodes, clients and users provide one.
 pub fn hostile(text: &str) -> Sample {
     let mut sample = stale_read();
-    sample.plan.workload = text.to_owned();
+    sample.plan.id.workload = text.to_owned();
     sample.plan.target.mutant = Some(text.to_owned());
     for event in &mut sample.execution.history {
         let key = event.key.take().unwrap_or_default();

@@ -4,9 +4,9 @@ use crate::testing::{Trace, invalid, is_unknown, is_valid, judge, plan};
 use chaos_checker::Budget;
 use chaos_node::{NodeId, Observation, Role};
 use chaos_plan::election::{Observer, Rules, missing_evidence, properties};
+use chaos_plan::plan::Property;
 use chaos_plan::plan::members::Directory;
 use chaos_plan::plan::server::ServerPlan;
-use chaos_plan::plan::{Plan, Property};
 use chaos_property::Verdict;
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
@@ -115,8 +115,8 @@ fn a_followed_node_that_is_silent_since_its_restart_may_lead() {
     trace.reports(1, Observation::Follows { leader: Some(NodeId(2)), term: 0 });
     let execution = trace.execution(2);
     for (keys, status) in [("follows: I follow (.*)", Status::Unknown), (LOG, Status::Invalid)] {
-        let mut plan = Plan { checks: vec![Property::TERMINATION], ..plan() };
-        plan.target.server = Some(server(keys));
+        let mut plan = plan().with_checks(vec![Property::TERMINATION]);
+        plan.target.system = chaos_plan::plan::System::Server(server(keys).into());
         let outcomes = crate::check::check(&plan, &execution.clone().into(), &Budget::default());
         assert_eq!(Status::of(&outcomes), status, "{outcomes:?}");
     }

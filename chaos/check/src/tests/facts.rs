@@ -6,7 +6,6 @@ use chaos_node::Nanos;
 use chaos_plan::facts::Recorded;
 use chaos_plan::facts::compat::to_public;
 use chaos_plan::facts::notes::{self, Note};
-use chaos_plan::plan::Plan;
 use chaos_property::{Definition, Verdict};
 
 fn recorded() -> Recorded {
@@ -27,7 +26,7 @@ fn a_property_of_a_user_sees_facts_as_notes() {
             Verdict::Valid
         },
     };
-    let plan = Plan { checks: vec![Property::defined_by(&OWN)], ..crate::testing::plan() };
+    let plan = crate::testing::plan().with_checks(vec![Property::defined_by(&OWN)]);
     let outcomes = check(&plan, &recorded(), &Budget::default());
     assert_eq!(Status::of(&outcomes), Status::Valid);
 }

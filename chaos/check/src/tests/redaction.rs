@@ -6,7 +6,6 @@ use chaos_checker::{Budget, EventType};
 use chaos_plan::facts::Recorded;
 use chaos_plan::facts::hide_secrets;
 use chaos_plan::facts::notes::{self, Exchange, Note};
-use chaos_plan::plan::Plan;
 use serde_json::json;
 
 #[test]
@@ -26,7 +25,9 @@ fn a_refusal_keeps_its_verdict() {
         (r"\d is full", Status::Valid, "tenant-17 is full"),
     ] {
         let refusals = serde_json::from_value(json!({ pattern: "transient" })).unwrap();
-        let plan = Plan { checks: vec![Property::REFUSALS], refusals, ..plan() };
+        let plan = plan()
+            .with_checks(vec![Property::REFUSALS])
+            .edited(|new| new.oracle.refusals = refusals);
         let mut execution = Recorded::from(Clients::execution(|clients| {
             clients.did(0, (1, 2), ("put", "x", 1.into()), Err(EventType::Fail));
         }));

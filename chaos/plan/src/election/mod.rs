@@ -71,9 +71,9 @@ pub fn properties(server: &ServerPlan) -> Vec<Property> {
 
 /// Whether a run waits until the election is over. With `settle`, the workload says when it must be.
 pub fn is_awaited(plan: &Plan) -> bool {
-    (plan.settle == Nanos::ZERO || plan.baseline.awaits_convergence)
-        && plan.target.server.as_ref().is_some_and(ServerPlan::reports_step_downs)
-        && Property::OF_OUTCOME.iter().any(|it| plan.checks.contains(it))
+    (plan.oracle.settle == Nanos::ZERO || plan.schedule.wait.awaits_convergence)
+        && plan.target.server().is_some_and(ServerPlan::reports_step_downs)
+        && Property::OF_OUTCOME.iter().any(|it| plan.oracle.checks.contains(it))
 }
 
 /// What the workload must add before this property can be checked.

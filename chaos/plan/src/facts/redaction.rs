@@ -34,14 +34,14 @@ pub fn hide_secrets(recorded: &mut Recorded, plan: &Plan, secrets: &[String]) {
             *text = new;
         }
     };
-    let refusals = plan.refusals.patterns(&plan.model).unwrap_or_default();
+    let refusals = plan.oracle.refusals.patterns(&plan.oracle.model).unwrap_or_default();
     let refusals: Vec<_> = refusals.into_iter().map(|(pattern, _)| pattern).collect();
     for event in &mut execution.history {
         if let Some(error) = &mut event.error {
             replace(error, if event.kind == EventType::Fail { &refusals } else { &[] });
         }
     }
-    let never_logged = plan.invariants.iter().filter_map(|it| it.never_logged.as_deref());
+    let never_logged = plan.oracle.invariants.iter().filter_map(|it| it.never_logged.as_deref());
     let never_logged: Vec<_> = never_logged.flat_map(Regex::new).collect();
     for traced in execution.trace.iter_mut().filter(|traced| traced.observation.stance().is_none())
     {

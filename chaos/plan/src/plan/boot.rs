@@ -40,11 +40,11 @@ impl Boot {
     /// The boot that a plan names, or else that of its seed. It supports all faults of the plan, even an edited one.
     pub fn of(plan: &Plan) -> Boot {
         let disks = Disks::of(plan);
-        match plan.boot.clone() {
+        match plan.exact.boot.clone() {
             Some(boot) => Boot { disks: disks.max(boot.disks), ..boot },
             None => {
-                let keys = plan.final_reads.iter().take(1).cloned().collect();
-                Boot { seed: plan.seed - plan.seed % SEEDS, keys, disks }
+                let keys = plan.load.final_reads.iter().take(1).cloned().collect();
+                Boot { seed: plan.id.seed - plan.id.seed % SEEDS, keys, disks }
             }
         }
     }
@@ -54,7 +54,7 @@ impl Plan {
     /// The same plan on the boot of this seed.
     #[must_use]
     pub fn with_boot(self, seed: u64) -> Plan {
-        Plan { boot: Some(Boot { seed, ..Boot::of(&self) }), ..self }
+        self.edited(|plan| plan.exact.boot = Some(Boot { seed, ..Boot::of(plan) }))
     }
 
     /// The same plan on the boot that was saved with a run. Runs of older releases have none.
@@ -62,7 +62,7 @@ impl Plan {
     pub fn with_saved_boot(self, seed: Option<u64>) -> Plan {
         match seed {
             Some(seed) => self.with_boot(seed),
-            None => Plan { boot: None, ..self },
+            None => self.edited(|new| new.exact.boot = None),
         }
     }
 
@@ -75,10 +75,10 @@ impl Plan {
         if self.target.is_test() {
             return 0;
         } else if self.has_startup_faults() {
-            return self.seed;
+            return self.id.seed;
         }
         let shared = 1 << (number / BOOTS_PER_DOUBLING).clamp(sharers, MOST_SHARED).ilog2();
-        self.seed.wrapping_sub(number % shared)
+        self.id.seed.wrapping_sub(number % shared)
     }
 }
 

@@ -6,16 +6,16 @@ use chaos_client::{Clients, Sessions, sessions};
 
 impl Plan {
     pub fn client_numbers(&self) -> Clients {
-        Clients::new(self.clients.len() as u64, self.submitted() as u64)
+        Clients::new(self.load.clients.len() as u64, self.submitted() as u64)
     }
 
     pub fn sessions(&self) -> Sessions {
         Sessions {
-            seed: self.seed,
+            seed: self.id.seed,
             nodes: self.serving(),
             clients: self.client_numbers(),
-            timeouts: self.timeouts,
-            retries: self.retries,
+            timeouts: self.load.policy.timeouts,
+            retries: self.load.policy.retries,
         }
     }
 

@@ -29,11 +29,11 @@ pub struct ClusterSpec {
     pub counts_messages: bool,
     /// Whether steps decide all that happens to the cluster.
     pub is_scripted: bool,
-    /// See [`Baseline::observe`](super::Baseline::observe).
+    /// See [`Start::observe`](super::Start::observe).
     pub observe: Nanos,
-    /// See [`Baseline::starts_empty`](super::Baseline::starts_empty).
+    /// See [`Start::is_empty`](super::Start::is_empty).
     pub starts_empty: bool,
-    /// See [`Baseline::starts_upgraded`](super::Baseline::starts_upgraded).
+    /// See [`Start::is_upgraded`](super::Start::is_upgraded).
     pub starts_upgraded: bool,
     /// The faults of the plan, if any of them is injected during the boot.
     pub faults: Vec<PlannedFault>,
@@ -46,29 +46,35 @@ impl ClusterSpec {
     /// The cluster on which a plan can run.
     pub fn of(plan: &Plan) -> ClusterSpec {
         ClusterSpec {
-            seed: plan.seed,
+            seed: plan.id.seed,
             target: plan.target.clone(),
             nodes: plan.nodes,
-            network: plan.network,
-            logged_crashes: plan.logged_crashes.clone(),
-            never_logged: plan.invariants.iter().filter_map(|it| it.never_logged.clone()).collect(),
-            has_template: plan.template.is_some(),
+            network: plan.schedule.network,
+            logged_crashes: plan.oracle.logged_crashes.clone(),
+            never_logged: plan
+                .oracle
+                .invariants
+                .iter()
+                .filter_map(|it| it.never_logged.clone())
+                .collect(),
+            has_template: plan.load.template.is_some(),
             sessions: plan.sessions(),
             probe: plan.client_numbers().probe(),
-            reads: plan.final_reads.iter().map(|key| plan.read_of(key)).collect(),
+            reads: plan.load.final_reads.iter().map(|key| plan.read_of(key)).collect(),
             disks: Disks::of(plan),
-            observe: plan.baseline.observe,
-            starts_empty: plan.baseline.starts_empty,
-            starts_upgraded: plan.baseline.starts_upgraded,
-            faults: if plan.has_startup_faults() { plan.faults.clone() } else { Vec::new() },
+            observe: plan.schedule.start.observe,
+            starts_empty: plan.schedule.start.is_empty,
+            starts_upgraded: plan.schedule.start.is_upgraded,
+            faults: if plan.has_startup_faults() { plan.faults().to_vec() } else { Vec::new() },
             python_coverage: plan
+                .exact
                 .machine
                 .as_ref()
                 .map(|machine| machine.python_coverage.clone())
                 .unwrap_or_default(),
             adds_reporters: plan.adds_reporters(),
             is_scripted: plan.has_written_steps(),
-            counts_messages: plan.script.iter().any(|step| matches!(step.act, Act::Count)),
+            counts_messages: plan.script().iter().any(|step| matches!(step.act, Act::Count)),
         }
     }
 

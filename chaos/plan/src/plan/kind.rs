@@ -22,10 +22,10 @@ impl Plan {
             step.scaled
                 || matches!(step.act, Act::Episode { .. } | Act::Load { .. } | Act::Drill { .. })
         };
-        match self.script.first() {
+        match self.script().first() {
             None => PlanKind::Timetable,
             Some(step) if step.line > 0 => PlanKind::Written,
-            Some(_) if self.script.iter().any(is_internal) => PlanKind::Generated,
+            Some(_) if self.script().iter().any(is_internal) => PlanKind::Generated,
             Some(_) => PlanKind::Derived,
         }
     }

@@ -33,11 +33,11 @@ impl fmt::Display for Lineage {
 impl Plan {
     /// `seed 7`, or `run 9` if the search has changed the plan of that seed.
     pub fn name(&self) -> String {
-        self.lineage.as_ref().map_or(format!("seed {}", self.seed), Lineage::to_string)
+        self.id.lineage.as_ref().map_or(format!("seed {}", self.id.seed), Lineage::to_string)
     }
 
     /// What identifies its run in a campaign. A child has the seed of its parent.
-    pub fn id(&self) -> u64 {
-        self.lineage.as_ref().map_or(self.seed, |lineage| lineage.id)
+    pub fn run_id(&self) -> u64 {
+        self.id.lineage.as_ref().map_or(self.id.seed, |lineage| lineage.id)
     }
 }

@@ -28,10 +28,6 @@ impl Default for LoggedCrashes {
 }
 
 impl LoggedCrashes {
-    pub(super) fn is_default(&self) -> bool {
-        *self == LoggedCrashes::default()
-    }
-
     /// Whether a crash that is not allowed fails the run.
     pub fn fail(&self) -> bool {
         *self != LoggedCrashes::Fail(false)

@@ -127,12 +127,12 @@ impl Machine {
     pub fn of(plan: &Plan) -> Machine {
         let unnamed =
             || Machine { cpus: 1, pauses: true, ..Machine::ordinary(plan, Date::UNNAMED) };
-        plan.machine.as_deref().cloned().unwrap_or_else(unnamed)
+        plan.exact.machine.as_deref().cloned().unwrap_or_else(unnamed)
     }
 
     /// Consecutive seeds go through cycles of different lengths, so that a short campaign has each dimension.
     pub fn varied(plan: &Plan, ordinary_start: Date) -> Machine {
-        let (seed, is_test) = (plan.seed, plan.target.is_test());
+        let (seed, is_test) = (plan.id.seed, plan.target.is_test());
         let mut rng = Rng::stream(seed, "machine");
         // The properties of a cluster know the faults `slow` and `pause`, and would blame it for other delays.
         let is_delayed = plan.is_preemptive();
@@ -200,35 +200,38 @@ impl Machine {
 impl Plan {
     /// Whether an exact run has several CPUs, and may preempt and delay threads.
     pub fn is_preemptive(&self) -> bool {
-        self.preemption || self.target.is_test()
+        self.exact.preemption || self.target.is_test()
     }
 
     /// Whether an exact run takes any long computation for a busy loop. Other runs need more evidence.
     pub fn has_loops(&self) -> bool {
-        self.machine.is_some() && self.is_preemptive()
+        self.exact.machine.is_some() && self.is_preemptive()
     }
 
     /// With the busy loops that an execution has found, so that a replay does not depend on the host's speed.
     #[must_use]
     pub fn with_loops(self, loops: Vec<BusyLoop>) -> Plan {
-        let is_stored = self.has_loops() || (self.machine.is_some() && !loops.is_empty());
+        let is_stored = self.has_loops() || (self.exact.machine.is_some() && !loops.is_empty());
         let machine = Machine { loops: Some(loops), ..Machine::of(&self) };
         if is_stored { self.on(machine) } else { self }
     }
 
     #[must_use]
     pub fn on(self, machine: Machine) -> Plan {
-        Plan { machine: Some(Box::new(machine)), ..self }
+        self.edited(|new| new.exact.machine = Some(Box::new(machine)))
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{Date, Dimension, Machine, Plan};
+    use super::{Date, Dimension, Machine};
     use crate::testing::plan;
 
     fn varied(seed: u64, preemption: bool) -> Machine {
-        Machine::varied(&Plan { seed, preemption, ..plan() }, Date::UNNAMED)
+        Machine::varied(
+            &plan().with_seed(seed).edited(|new| new.exact.preemption = preemption),
+            Date::UNNAMED,
+        )
     }
 
     #[test]

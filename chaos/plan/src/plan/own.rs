@@ -89,7 +89,7 @@ pub fn result(json: &Json) -> Value {
 impl Plan {
     /// Whether it is an operation of the user's beside those of an API. It then counts neither as a read nor as a write.
     pub fn is_outside_api(&self, f: &str) -> bool {
-        self.target.is_own_operation(f) && !self.target.is_own_operation(&self.read)
+        self.target.is_own_operation(f) && !self.target.is_own_operation(&self.load.read)
     }
 
     /// What built-in checks see of an execution.

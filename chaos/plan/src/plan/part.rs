@@ -7,7 +7,7 @@
 
 use super::rounds::MIN_REPETITIONS;
 use super::script::{Act, ScriptStep};
-use super::{ClientPlan, Plan, PlannedFault, PlannedOperation};
+use super::{ClientPlan, Ending, Faults, Plan, PlannedFault, PlannedOperation};
 use crate::faults::NodeSpec;
 use chaos_node::{Nanos, NodeId};
 use serde::{Deserialize, Serialize};
@@ -20,18 +20,18 @@ pub const OPEN_ENDED: Nanos = Nanos::MAX;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Part {
-    /// Each with its client.
+    /// Each operation with the index of its client.
     pub operations: Vec<(usize, PlannedOperation)>,
     pub faults: Vec<PlannedFault>,
     /// How long faults of this or an earlier part last, by their index in the plan.
     pub lengths: Vec<(usize, Nanos)>,
-    /// Nothing follows it.
-    pub ending: Option<Ending>,
+    /// Set in the last part.
+    pub ending: Option<LastPart>,
 }
 
-/// When the faults end, and what follows.
+/// The end of a plan: when its faults end, and its drill or tour.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Ending {
+pub struct LastPart {
     pub duration: Nanos,
     pub drill: Vec<NodeSpec>,
     pub tour: Vec<Vec<NodeId>>,
@@ -43,7 +43,7 @@ pub struct Parts {
     operations: VecDeque<(Nanos, (usize, PlannedOperation))>,
     faults: VecDeque<(Nanos, PlannedFault)>,
     lengths: VecDeque<(Nanos, (usize, Nanos))>,
-    ending: Option<Ending>,
+    ending: Option<LastPart>,
     /// The steps after those of the head, in the groups that a run asks for.
     pub steps: Vec<Vec<ScriptStep>>,
 }
@@ -55,30 +55,31 @@ impl Plan {
     /// Its head and the rest. Neither has its noise or its machine. Of a script, only generated steps leave the head.
     pub fn split(&self) -> (Plan, Parts) {
         use std::mem::{replace, take};
-        let mut head =
-            Plan { noise: Vec::new(), machine: None, focus: None, lineage: None, ..self.clone() };
-        if !head.script.is_empty() {
+        let mut head = self.clone().with_lineage(None);
+        (head.exact.noise, head.exact.machine, head.load.focus) = (Vec::new(), None, None);
+        if !head.script().is_empty() {
             let mut steps = self.groups_of_steps();
-            head.script = steps.remove(0);
+            head.set_script(steps.remove(0));
             return (head, Parts { steps, ..Parts::default() });
         }
         let mut operations = Vec::new();
-        for (client, ClientPlan { operations: own }) in head.clients.iter_mut().enumerate() {
+        for (client, ClientPlan { operations: own }) in head.load.clients.iter_mut().enumerate() {
             let own = take(own).into_iter().map(|operation| (operation.at, (client, operation)));
             operations.extend(in_order(own.collect()));
         }
         let (mut faults, mut lengths) = (Vec::new(), Vec::new());
-        for (index, fault) in take(&mut head.faults).into_iter().enumerate() {
+        for (index, fault) in self.faults().iter().cloned().enumerate() {
             lengths.push((fault.at + fault.lasts, (index, fault.lasts)));
             faults.push((fault.at, PlannedFault { lasts: OPEN_ENDED, ..fault }));
         }
         operations.sort_by_key(|(at, _)| *at);
         lengths.sort_by_key(|(at, _)| *at);
-        let ending = Ending {
-            duration: replace(&mut head.duration, OPEN_ENDED),
-            drill: take(&mut head.drill),
-            tour: take(&mut head.tour),
+        let ending = LastPart {
+            duration: replace(&mut head.schedule.duration, OPEN_ENDED),
+            drill: self.drill().to_vec(),
+            tour: self.tour().to_vec(),
         };
+        (head.schedule.faults, head.schedule.ending) = (Faults::None, Ending::None);
         let (operations, faults) = (operations.into(), in_order(faults).into());
         let (lengths, ending) = (lengths.into(), Some(ending));
         (head, Parts { operations, faults, lengths, ending, steps: Vec::new() })
@@ -88,14 +89,14 @@ impl Plan {
     fn groups_of_steps(&self) -> Vec<Vec<ScriptStep>> {
         let (mut groups, mut group) = (Vec::new(), Vec::new());
         let (mut length, mut is_watching) = (self.steps_in_head(), false);
-        for (index, step) in self.script.iter().enumerate() {
+        for (index, step) in self.script().iter().enumerate() {
             group.push(step.clone());
             match step.act {
                 Act::Watch { .. } => is_watching = true,
                 Act::Inject { .. } => is_watching = false,
                 _ => {}
             }
-            if (group.len() >= length && !is_watching) || index + 1 == self.script.len() {
+            if (group.len() >= length && !is_watching) || index + 1 == self.script().len() {
                 groups.push(std::mem::take(&mut group));
                 length = 1 + index / STEP_FRACTION;
             }
@@ -110,11 +111,11 @@ impl Plan {
             act => matches!(act, Act::Submit { .. } | Act::Count),
         };
         if self.has_written_steps() {
-            self.script.len()
+            self.script().len()
         } else {
-            let prepared = self.script.iter().rposition(needs_preparation).unwrap_or(0) + 1;
+            let prepared = self.script().iter().rposition(needs_preparation).unwrap_or(0) + 1;
             let round = self.round().len();
-            if round < self.script.len() {
+            if round < self.script().len() {
                 prepared.next_multiple_of(round).max(round * MIN_REPETITIONS)
             } else {
                 prepared

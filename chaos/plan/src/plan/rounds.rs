@@ -13,7 +13,7 @@ pub const MIN_REPETITIONS: usize = 20;
 impl Plan {
     /// The steps of the first round, which are all steps unless the script is a loop.
     pub fn round(&self) -> &[ScriptStep] {
-        let steps = &self.script;
+        let steps = self.script();
         if !self.is_derived_script() {
             return steps;
         }
@@ -25,7 +25,7 @@ impl Plan {
 
     /// How often the script repeats its [round](Plan::round). None if it is no loop.
     pub fn rounds(&self) -> Option<usize> {
-        self.script.len().checked_div(self.round().len()).filter(|rounds| *rounds > 1)
+        self.script().len().checked_div(self.round().len()).filter(|rounds| *rounds > 1)
     }
 
     /// One round as a reader sees it. Each part is a single step, or a burst of equal ones.
@@ -34,7 +34,7 @@ impl Plan {
         if !self.is_derived_script() {
             return round.chunks(1).collect();
         }
-        let is_loop = round.len() < self.script.len();
+        let is_loop = round.len() < self.script().len();
         let is_same_send = |one: &ScriptStep, next: &ScriptStep| {
             matches!(one.act, Act::Send { .. })
                 && one.act.without_value() == next.act.without_value()

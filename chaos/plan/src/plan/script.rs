@@ -241,26 +241,26 @@ impl Plan {
         let count = |wanted: bool| {
             let is_such =
                 |step: &&ScriptStep| matches!(step.act, Act::Send { waits, .. } if waits == wanted);
-            self.script.iter().filter(is_such).count()
+            self.script().iter().filter(is_such).count()
         };
-        let homes = if self.sticky { self.serving().into() } else { 1 };
+        let homes = if self.load.policy.sticky { self.serving().into() } else { 1 };
         let senders = MOST_SENDERS.max(homes).min((count(true).min(1) + count(false)) * homes);
-        self.clients.extend(vec![ClientPlan { operations: Vec::new() }; senders]);
+        self.load.clients.extend(vec![ClientPlan { operations: Vec::new() }; senders]);
     }
 
     /// The faults that have a time, and those of [`Act::Inject`].
     pub fn all_faults(&self) -> impl Iterator<Item = &Fault> {
-        let injected = self.script.iter().filter_map(|step| match &step.act {
+        let injected = self.script().iter().filter_map(|step| match &step.act {
             Act::Inject { fault, .. } => Some(fault),
             _ => None,
         });
-        self.faults.iter().map(|planned| &planned.fault).chain(injected)
+        self.faults().iter().map(|planned| &planned.fault).chain(injected)
     }
 
     /// The operations of its clients: those that have a time, and those of its steps.
     pub fn operations(&self) -> impl Iterator<Item = &PlannedOperation> {
-        let loads = self.script.iter().flat_map(|step| step.act.operations());
-        self.clients.iter().flat_map(|client| &client.operations).chain(loads)
+        let loads = self.script().iter().flat_map(|step| step.act.operations());
+        self.load.clients.iter().flat_map(|client| &client.operations).chain(loads)
     }
 }
 

@@ -5,6 +5,7 @@ use super::server::{ClientRules, ServerPlan};
 use super::template::TestPlan;
 use crate::faults::NodeSpec;
 use crate::names::Names;
+use crate::stored::TargetFile;
 use crate::vocabulary::Vocabulary;
 use chaos_node::behaviour::RELEASE;
 use chaos_node::{KAFKA, NodeConfig, NodeId, Options};
@@ -12,24 +13,28 @@ use serde::{Deserialize, Serialize};
 
 /// The system under test.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
+#[serde(from = "TargetFile", into = "TargetFile")]
 pub struct TargetPlan {
     pub name: String,
-    /// The user's own server.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub server: Option<ServerPlan>,
-    /// A program that runs a node instead of `chaos` itself.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub program: Option<Vec<String>>,
-    /// The bug that is switched on.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub system: System,
+    /// The name of the deliberate bug that is enabled.
     pub mutant: Option<String>,
     /// The target's own settings.
-    #[serde(default)]
     pub options: Options,
 }
 
-/// What runs in a cluster. Stored plans say that by optional keys, from which [`TargetPlan::kind`] derives it.
+/// The programs that run the nodes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum System {
+    /// A protocol or a system that chaos knows by its name.
+    Known,
+    /// The command of the user's program, which behaves like a node of a known protocol.
+    Program(Vec<String>),
+    /// The user's server or test command.
+    Server(Box<ServerPlan>),
+}
+
+/// A [`System`], with a distinction between the ways in which a server starts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TargetKind<'a> {
     /// A protocol or a system that chaos knows by its name.
@@ -38,7 +43,7 @@ pub enum TargetKind<'a> {
     Program(&'a [String]),
     /// The user's server, started by commands on the host.
     Commands(&'a ServerPlan),
-    /// The same, if any node runs in a container.
+    /// The user's server, of which at least one node runs in a container.
     Containers(&'a ServerPlan),
     /// One test command, without a cluster.
     Test(&'a TestPlan),
@@ -57,12 +62,12 @@ impl ServerPlan {
 impl TargetPlan {
     /// Whether its nodes run different programs.
     pub fn has_roles(&self) -> bool {
-        self.server.as_ref().is_some_and(|server| server.roles.len() > 1)
+        self.server().is_some_and(|server| server.roles.len() > 1)
     }
 
     /// Whether it has `test` or `tests`, so that all of its plans have the same template.
     pub fn has_test_command(&self) -> bool {
-        self.server.as_ref().is_some_and(|it| it.test.is_some() || it.tests.is_some())
+        self.server().is_some_and(|it| it.test.is_some() || it.tests.is_some())
     }
 
     /// The option in which a plan stores the workload's key of this name.
@@ -74,16 +79,28 @@ impl TargetPlan {
     }
 
     pub fn kind(&self) -> TargetKind<'_> {
-        match (&self.server, &self.program) {
-            (Some(server), _) => server.kind(),
-            (None, Some(words)) => TargetKind::Program(words),
-            (None, None) => TargetKind::Known,
+        match &self.system {
+            System::Known => TargetKind::Known,
+            System::Program(words) => TargetKind::Program(words),
+            System::Server(server) => server.kind(),
         }
     }
 
-    /// How many of so many nodes clients talk to, from n1 on.
+    pub fn server(&self) -> Option<&ServerPlan> {
+        if let System::Server(server) = &self.system { Some(server) } else { None }
+    }
+
+    pub fn server_mut(&mut self) -> Option<&mut ServerPlan> {
+        if let System::Server(server) = &mut self.system { Some(server) } else { None }
+    }
+
+    pub fn program(&self) -> Option<&[String]> {
+        if let System::Program(words) = &self.system { Some(words) } else { None }
+    }
+
+    /// The number of nodes that clients talk to, in a cluster of this size. They are the first nodes.
     pub fn serving(&self, nodes: u16) -> u16 {
-        self.server.as_ref().and_then(ServerPlan::serving).unwrap_or(nodes)
+        self.server().and_then(ServerPlan::serving).unwrap_or(nodes)
     }
 
     /// Whether any node runs in a container.
@@ -98,26 +115,26 @@ impl TargetPlan {
 
     /// Whether a run needs no file of the host.
     pub fn is_self_contained(&self) -> bool {
-        self.server.as_ref().is_some_and(ServerPlan::is_self_contained)
+        self.server().is_some_and(ServerPlan::is_self_contained)
     }
 
     /// Whether it is tested without clients.
     pub fn is_clientless(&self) -> bool {
-        self.server.as_ref().is_some_and(|server| server.client.is_none())
+        self.server().is_some_and(|server| server.client.is_none())
     }
 
     /// See [`ServerPlan::is_election`].
     pub fn is_election(&self) -> bool {
-        self.server.as_ref().is_some_and(ServerPlan::is_election)
+        self.server().is_some_and(ServerPlan::is_election)
     }
 
     pub fn has_client_program(&self) -> bool {
-        self.server.as_ref().is_some_and(|server| matches!(server.client, ClientRules::Program(_)))
+        self.server().is_some_and(|server| matches!(server.client, ClientRules::Program(_)))
     }
 
     /// Whether its commands get all addresses, and choose a node themselves.
     pub fn hides_serving_node(&self) -> bool {
-        let Some(rules) = self.server.as_ref().and_then(|server| server.http()) else {
+        let Some(rules) = self.server().and_then(|server| server.http()) else {
             return false;
         };
         let of_one_node = ["address", "ip", "node", "number", "index", "name"];
@@ -128,22 +145,19 @@ impl TargetPlan {
     }
 
     pub fn is_own_operation(&self, f: &str) -> bool {
-        self.server.as_ref().is_some_and(|server| server.own_operations.names.contains(f))
+        self.server().is_some_and(|server| server.own_operations.names.contains(f))
     }
 
     /// Whether a poll may move its consumer on although chaos gets no response. For Maelstrom, chaos keeps the position.
     pub fn keeps_poll_position(&self) -> bool {
-        self.server.as_ref().is_some_and(|server| {
+        self.server().is_some_and(|server| {
             server.api == KAFKA.name && server.client != ClientRules::Maelstrom
         })
     }
 
     /// Whether the release of a lock needs something from the response that has granted it.
     pub fn releases_by_id(&self) -> bool {
-        self.server
-            .as_ref()
-            .and_then(ServerPlan::http)
-            .is_some_and(|rules| needs_handle(rules, RELEASE))
+        self.server().and_then(ServerPlan::http).is_some_and(|rules| needs_handle(rules, RELEASE))
     }
 
     /// Whether it is one test command, without a cluster.
@@ -153,7 +167,7 @@ impl TargetPlan {
 
     /// Whether the same programs run its nodes. Settings and mutants do not matter.
     pub fn runs_like(&self, other: &TargetPlan) -> bool {
-        self.name == other.name && self.program == other.program && self.server == other.server
+        self.name == other.name && self.system == other.system
     }
 
     /// The configuration of n1, to check the target's settings.
@@ -169,7 +183,7 @@ impl TargetPlan {
 
 impl TargetPlan {
     pub fn names(&self) -> Names {
-        let server = self.server.as_ref().filter(|it| it.compose.is_some() || it.roles.len() > 1);
+        let server = self.server().filter(|it| it.compose.is_some() || it.roles.len() > 1);
         self.named(|node| server?.role_name(NodeId(node)))
     }
 
@@ -181,7 +195,7 @@ impl TargetPlan {
     /// usual meaning of that word.
     pub fn aliases(&self) -> Names {
         let name = |node| {
-            let (server, node) = (self.server.as_ref()?, NodeId(node));
+            let (server, node) = (self.server()?, NodeId(node));
             let is_reserved = server.role_of(node)?.name.parse::<NodeSpec>().is_ok();
             match is_reserved && server.compose.is_none() {
                 true => Some(node.to_string()),
@@ -192,7 +206,7 @@ impl TargetPlan {
     }
 
     fn named(&self, name: impl Fn(u16) -> Option<String>) -> Names {
-        let are_services = self.server.as_ref().is_some_and(|it| it.compose.is_some());
+        let are_services = self.server().is_some_and(|it| it.compose.is_some());
         Names::new((1..=u16::MAX).map_while(name).collect(), are_services)
     }
 }

@@ -204,12 +204,12 @@ impl super::Plan {
     /// The test that shrinking has selected, if the others need not run.
     #[doc(hidden)]
     pub fn only_test(&self) -> Option<String> {
-        self.template.as_ref()?.env.get(ONLY_TEST).cloned()
+        self.load.template.as_ref()?.env.get(ONLY_TEST).cloned()
     }
 
     #[doc(hidden)]
     pub fn select_test(&mut self, test: Option<String>) {
-        if let Some(template) = &mut self.template {
+        if let Some(template) = &mut self.load.template {
             template.env.remove(ONLY_TEST);
             template.env.extend(test.map(|name| (ONLY_TEST.to_owned(), name)));
         }

@@ -3,7 +3,7 @@
 //! Shrinking can move and remove single operations of a timetable, and a control needs the load without the faults.
 
 use super::script::Act;
-use super::{Moment, Plan, PlannedFault, PlannedOperation};
+use super::{Ending, Moment, Plan, PlannedFault, PlannedOperation};
 use crate::faults::NodeSpec;
 use crate::faults::{before_drill, when_peer_is};
 use chaos_client::to_checker;
@@ -21,18 +21,21 @@ impl Plan {
         }
         let ready = execution.phases.ready.unwrap_or_default();
         let time = |time: Option<Nanos>| time.unwrap_or(execution.phases.end).saturating_sub(ready);
-        (plan.script, plan.duration) = (Vec::new(), time(execution.phases.healed));
+        plan.schedule.duration = time(execution.phases.healed);
 
         let (records, drill) = execution.faults.split_at(before_drill(execution).len());
-        let mut watched = Vec::new();
-        let mut steps = self.script.iter().filter_map(|step| match step.resolve(records.first()) {
-            Act::Inject { fault, draw, .. } => Some((fault, draw, std::mem::take(&mut watched))),
-            Act::Watch { points, .. } => {
-                watched = points;
-                None
-            }
-            _ => None,
-        });
+        let (mut faults, mut watched) = (Vec::new(), Vec::new());
+        let mut steps =
+            self.script().iter().filter_map(|step| match step.resolve(records.first()) {
+                Act::Inject { fault, draw, .. } => {
+                    Some((fault, draw, std::mem::take(&mut watched)))
+                }
+                Act::Watch { points, .. } => {
+                    watched = points;
+                    None
+                }
+                _ => None,
+            });
         for record in records {
             let Some((fault, draw, points)) = steps.find(|step| step.0.kind() == record.kind)
             else {
@@ -53,18 +56,20 @@ impl Plan {
                 _ => (fault, Moment::Anytime),
             };
             let at = time(Some(record.attempted));
-            let lasts = time(record.ended).min(plan.duration).saturating_sub(time(record.applied));
-            plan.faults.push(PlannedFault { at, when, lasts, fault, draw });
+            let lasts =
+                time(record.ended).min(plan.schedule.duration).saturating_sub(time(record.applied));
+            faults.push(PlannedFault { at, when, lasts, fault, draw });
         }
-        if plan.drill.is_empty() && plan.tour.is_empty() {
-            plan.drill =
-                drill.iter().flat_map(|it| &it.victims).copied().map(NodeSpec::Node).collect();
+        plan = plan.with_script(Vec::new()).with_faults(faults);
+        if plan.schedule.ending == Ending::None {
+            let victims = drill.iter().flat_map(|death| &death.victims);
+            plan.set_drill(victims.copied().map(NodeSpec::Node).collect());
         }
 
         let (all, mut last) = (Vec::from_iter(self.operations()), 0);
         for operation in Timeline::of(execution).operations {
             let call = operation.call;
-            let Some(client) = plan.clients.get_mut(call.process as usize) else { continue };
+            let Some(client) = plan.load.clients.get_mut(call.process as usize) else { continue };
             // Follow-up operations are in no plan.
             let is_it = |index: &usize| {
                 let op = &all[*index].op;

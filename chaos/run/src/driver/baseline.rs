@@ -30,7 +30,8 @@ impl Driver<'_> {
     /// Reads the key with this index, or else begins the survey.
     pub(super) fn read_initial_state(&mut self, key: usize) {
         if let Some(name) = self.plan.baseline.keys.get(key) {
-            self.phase = Phase::InitialState { key, deadline: self.now + self.plan.recovery };
+            self.phase =
+                Phase::InitialState { key, deadline: self.now + self.plan.oracle.recovery };
             return self.assign(self.now, self.plan.read_of(name));
         }
         (self.phase, self.survey) =
@@ -40,7 +41,7 @@ impl Driver<'_> {
 
     /// Repeats the survey. A node that the last fault restarted gets the time of a boot on top.
     pub(super) fn compare(&mut self) {
-        let boot = self.ready().saturating_sub(self.plan.baseline.observe);
+        let boot = self.ready().saturating_sub(self.plan.schedule.start.observe);
         self.phase = Phase::Comparison;
         self.wait.begin(Stage::Operations, self.usual_end() + boot, self.now);
         if let Some(survey) = &mut self.survey {
@@ -93,8 +94,8 @@ impl Driver<'_> {
             value => std::slice::from_ref(value),
         };
         for value in values {
-            self.has_unpadded_number |=
-                self.plan.max_value_size > 0 && matches!(value.plain().parse::<u64>(), Ok(1..));
+            self.has_unpadded_number |= self.plan.load.max_value_size > 0
+                && matches!(value.plain().parse::<u64>(), Ok(1..));
             let write = Op { f: probe.write.to_owned(), key: op.key.clone(), value: value.clone() };
             self.recorder.initialized(self.now, self.plan.client_numbers().probe(), &write);
         }

@@ -66,7 +66,7 @@ impl<'a> Bursts<'a> {
         nodes: BTreeSet<NodeId>,
     ) -> Option<Bursts<'a>> {
         let most = plan.baseline.concurrency?;
-        let key = match plan.final_reads.first()? {
+        let key = match plan.load.final_reads.first()? {
             // Its data does not grow. Slower reads would overlap more, and could meet a limit that was always there.
             Value::Text(_) if Api::of(profile).probe.is_some() => &behaviour::Probe::KEY.into(),
             key => key,

@@ -91,7 +91,7 @@ impl<'a> Client<'a> {
 impl<'a> Driver<'a> {
     /// The test command that a client's operation names.
     fn test_command(&self, index: usize) -> Option<&'a TestCommand> {
-        self.plan.template.as_ref()?.named(&self.clients[index].planned()?.op.f)
+        self.plan.load.template.as_ref()?.named(&self.clients[index].planned()?.op.f)
     }
 
     pub(super) fn schedule(&mut self, client: usize) {
@@ -101,7 +101,7 @@ impl<'a> Driver<'a> {
     }
 
     pub(super) fn disconnect_idle_clients(&mut self) {
-        let done = (0..self.plan.clients.len()).filter(|it| self.clients[*it].is_done());
+        let done = (0..self.plan.load.clients.len()).filter(|it| self.clients[*it].is_done());
         self.commands.extend(done.map(|client| Command::Disconnect { client }));
     }
 
@@ -112,7 +112,9 @@ impl<'a> Driver<'a> {
         let client = &self.clients[index];
         match (client.state, client.planned()) {
             (ClientState::Idle, None) => self.finished(index),
-            (ClientState::Idle, _) if self.skips_operations && index < self.plan.clients.len() => {
+            (ClientState::Idle, _)
+                if self.skips_operations && index < self.plan.load.clients.len() =>
+            {
                 self.finished(index);
             }
             (ClientState::Idle, Some(planned)) if self.workflow.is_some() => {
@@ -134,14 +136,14 @@ impl<'a> Driver<'a> {
         ask: impl FnOnce(&mut dyn Workflow, &mut Turn<'_>) -> Step,
     ) {
         let is_overdue = self.phase == Phase::Drain && self.wait.usual != Nanos::MAX;
-        let recovery = if is_overdue { self.wait.length() } else { self.plan.recovery };
+        let recovery = if is_overdue { self.wait.length() } else { self.plan.oracle.recovery };
         let backoff = self.backoff();
         let Some(workflow) = &mut self.workflow else { return self.finished(index) };
         let mut turn = Turn {
             client: index,
             now: self.now,
             is_healed: self.phases.healed.is_some(),
-            keys: &self.plan.final_reads,
+            keys: &self.plan.load.final_reads,
             nodes: self.sessions.nodes,
             recovery,
             disconnects: false,
@@ -191,7 +193,7 @@ impl<'a> Driver<'a> {
             return usual;
         }
         // The last pass of a survey gives the reason, so it must not be cut short.
-        let left = if self.is_surveying() { left.max(self.plan.recovery / 3) } else { left };
+        let left = if self.is_surveying() { left.max(self.plan.oracle.recovery / 3) } else { left };
         let least =
             self.overdue(self.now).map_or(left, |overdue| overdue.waited.min(LONGEST_READ * 3)) / 3;
         Timeouts { attempt: usual.attempt.max(least), operation: usual.operation.max(least) }
@@ -237,7 +239,7 @@ impl<'a> Driver<'a> {
         if let Some(home) = self.plan.home_of(index) {
             let planned = planned.to_mut();
             (planned.first, planned.stays, planned.direct) =
-                (Some(home), true, self.plan.retries == 0);
+                (Some(home), true, self.plan.load.policy.retries == 0);
         } else if insists {
             planned.to_mut().stays = true;
         } else if let Some((node, until)) = *shunned
@@ -365,8 +367,9 @@ impl<'a> Driver<'a> {
     /// A drain ends by itself, when nothing is owed or nothing has progressed for its time. The second one has the
     /// overtime for that, and the third follows a jump of the date.
     fn end_drain(&mut self) {
-        let is_awaited = self.plan.checks.iter().any(|check| check.stage() == Some(Stage::Drain))
-            || (self.plan.reads_in_transactions() && !self.plan.has_deadline());
+        let is_awaited =
+            self.plan.oracle.checks.iter().any(|check| check.stage() == Some(Stage::Drain))
+                || (self.plan.reads_in_transactions() && !self.plan.has_deadline());
         if !self.workflow.as_ref().is_some_and(|workflow| workflow.has_pending_work()) {
             self.pass_stage();
         } else if is_awaited && self.wait.overtime > Nanos::ZERO && self.wait.usual == Nanos::MAX {
@@ -388,7 +391,7 @@ impl<'a> Driver<'a> {
     fn advance(&mut self, index: usize, succeeded: bool) {
         let reader = self.reader();
         let is_open = self.phase == Phase::Faults && self.plan_time() < self.duration;
-        let moves_on = self.plan.baseline.tries_each_node
+        let moves_on = self.plan.tries_each_node()
             && index == reader
             && !succeeded
             && !self.insists_on_node(index);

@@ -76,8 +76,8 @@ impl Driver<'_> {
         if self.phases.healed.is_none() {
             return;
         }
-        let template = self.plan.template.as_ref();
-        let awaits_services = self.plan.checks.contains(&Property::HEALTH)
+        let template = self.plan.load.template.as_ref();
+        let awaits_services = self.plan.oracle.checks.contains(&Property::HEALTH)
             || template.is_some_and(Template::has_ending);
         let has_suite = template.and_then(|all| all.of_kind(CommandKind::Suite)).is_some();
         let tasks = [
@@ -104,7 +104,10 @@ impl Driver<'_> {
         let since = match self.task() {
             // A drill may have killed the leader.
             Some(Task::Sample(Stage::Election)) => self.ending.disturbed,
-            _ => self.phases.healed.unwrap_or_default().max(self.last_arrival()) + self.plan.settle,
+            _ => {
+                self.phases.healed.unwrap_or_default().max(self.last_arrival())
+                    + self.plan.oracle.settle
+            }
         };
         match self.task() {
             Some(Task::Sample(stage)) => {

@@ -16,15 +16,15 @@ const STEADY: Nanos = Nanos::from_secs(2);
 type Services<'a> = &'a dyn Fn(u64, u64) -> (Result<(), String>, Outlook);
 
 fn plan(has_deadline: bool) -> Plan {
-    let mut plan = Plan {
-        clients: Vec::new(),
-        final_reads: Vec::new(),
-        duration: Nanos::ZERO,
-        recovery: Nanos::from_secs(3),
-        checks: vec![Property::HEALTH],
-        ..chaos_plan::testing::plan()
-    };
-    plan.baseline.overtime = Some(Overtime { limit: Overtime::LIMIT, has_deadline });
+    let mut plan = chaos_plan::testing::plan()
+        .with_clients(Vec::new())
+        .with_duration(Nanos::ZERO)
+        .with_checks(vec![Property::HEALTH])
+        .edited(|new| {
+            new.load.final_reads = Vec::new();
+            new.oracle.recovery = Nanos::from_secs(3);
+        });
+    plan.schedule.wait.overtime = Some(Overtime { limit: Overtime::LIMIT, has_deadline });
     plan
 }
 
@@ -95,7 +95,7 @@ fn an_exact_run_advances_the_date_before_it_says_never() {
 #[test]
 fn the_control_of_a_date_jump_waits_as_long_without_it() {
     let (mut control, lease) = (plan(false), &|_, date| healthy_if(date >= 3600));
-    control.baseline.keeps_date = true;
+    control.schedule.wait.keeps_date = true;
     assert_eq!(result(&control, no_limits, lease), (Status::Invalid, 720));
 }
 

@@ -73,8 +73,8 @@ impl Driver<'_> {
         let last_arrival = self.last_arrival();
         let in_flight = last_arrival.saturating_sub(self.now);
         // The final reads can overlap a short delay, unless the cluster must have settled before them.
-        let overlap = match self.plan.settle {
-            Nanos::ZERO => self.plan.recovery / SHORT_DELAY,
+        let overlap = match self.plan.oracle.settle {
+            Nanos::ZERO => self.plan.oracle.recovery / SHORT_DELAY,
             _ => Nanos::ZERO,
         };
         if in_flight > overlap {
@@ -84,7 +84,7 @@ impl Driver<'_> {
         if self.wait.overtime > Nanos::ZERO {
             self.wait.outlast(&self.nemesis.records());
         }
-        self.recover(0, self.now + self.plan.settle);
+        self.recover(0, self.now + self.plan.oracle.settle);
         self.exclude_until(last_arrival);
     }
 
@@ -112,7 +112,7 @@ impl Driver<'_> {
                 self.wait.since = self.now;
                 self.inject(orders);
             }
-            let deadline = match &self.plan.template {
+            let deadline = match &self.plan.load.template {
                 Some(template) => template.interrupts_drivers().then_some(self.now),
                 None => (!self.drains()).then_some(deadline),
             };

@@ -136,7 +136,7 @@ impl Driver<'_> {
     pub fn await_first_service(&mut self, now: Nanos) {
         let mut operations = self.plan.after_death(0);
         operations.drain(..self.plan.last_reads().len().saturating_sub(1));
-        for planned in operations.iter_mut().filter(|planned| planned.op.f != self.plan.read) {
+        for planned in operations.iter_mut().filter(|planned| planned.op.f != self.plan.load.read) {
             planned.op.key = behaviour::Probe::KEY.into();
         }
         self.now = now;
@@ -150,7 +150,7 @@ impl Driver<'_> {
         let waited = self.end_of_wait_for_nodes().map(|end| end + self.sessions.timeouts.operation);
         if matches!(self.phase, Phase::Recovery { .. })
             && self.phases.ready.is_some()
-            && (self.plan.baseline.timed_keys.is_some() || waited.is_some())
+            && (self.plan.load.timed_keys.is_some() || waited.is_some())
             && done >= self.plan.timed_reads()
         {
             self.served = self.served.or(Some(self.time_of_recovery()));
@@ -163,8 +163,8 @@ impl Driver<'_> {
     /// Until when the final reads wait for each node to serve. That wait counts against no deadline.
     pub(super) fn end_of_wait_for_nodes(&self) -> Option<Nanos> {
         let time = self.plan.time_to_recover() / if self.plan.has_deadline() { 1 } else { 2 };
-        (self.plan.baseline.tries_each_node && self.phase == Phase::Recovery { deaths: 0 })
-            .then(|| self.wait.since + self.plan.settle + time)
+        (self.plan.tries_each_node() && self.phase == Phase::Recovery { deaths: 0 })
+            .then(|| self.wait.since + self.plan.oracle.settle + time)
     }
 
     /// A read has failed, and the reader repeats it. The run ends when the backend sees that the wait is over.
@@ -200,9 +200,11 @@ impl Driver<'_> {
         }
         let served = self.served.unwrap_or(self.time_of_recovery());
         self.phases.recovered.get_or_insert(served);
-        if deaths == 0 && (self.plan.baseline.awaits_convergence || self.awaits_lagging_write()) {
+        if deaths == 0
+            && (self.plan.schedule.wait.awaits_convergence || self.awaits_lagging_write())
+        {
             self.wait.continue_with(Stage::Convergence);
-            self.converge(self.wait.since + self.plan.settle);
+            self.converge(self.wait.since + self.plan.oracle.settle);
         } else {
             self.recovered(deaths);
         }
@@ -219,7 +221,7 @@ impl Driver<'_> {
     pub(super) fn converge(&mut self, round: Nanos) {
         let (history, phases) = (self.recorder.known(), Phases { end: self.now, ..self.phases });
         let so_far = Execution { history, phases, ..Execution::default() }.into();
-        let is_pending = (self.plan.baseline.awaits_convergence
+        let is_pending = (self.plan.schedule.wait.awaits_convergence
             && lacks_writes(self.plan, &so_far, round))
             || self.awaits_lagging_write();
         if !is_pending {

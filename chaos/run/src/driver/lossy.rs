@@ -32,7 +32,9 @@ struct Lossy {
 
 /// Leaves the workflow as it is, unless the plan may lose messages and checks its recovery.
 pub(super) fn wrap(inner: Box<dyn Workflow>, plan: &Plan, profile: &Profile) -> Box<dyn Workflow> {
-    if plan.allowed_loss != Some(AllowedLoss::Messages) || plan.baseline.operations.is_empty() {
+    if plan.oracle.allowed_loss != Some(AllowedLoss::Messages)
+        || plan.baseline.operations.is_empty()
+    {
         return inner;
     }
     let Some(write) = profile.operations.iter().find(|operation| !operation.reads) else {
@@ -41,9 +43,9 @@ pub(super) fn wrap(inner: Box<dyn Workflow>, plan: &Plan, profile: &Profile) -> 
     Box::new(Lossy {
         inner,
         write,
-        queues: plan.final_reads.clone(),
+        queues: plan.load.final_reads.clone(),
         values: Values::new(plan.nodes, 1).above(plan.baseline.values_above + SURVEY_VALUES),
-        rng: Rng::stream(plan.seed, "new messages"),
+        rng: Rng::stream(plan.id.seed, "new messages"),
         drains: 0,
         sent: Vec::new(),
         sending: None,

@@ -265,29 +265,30 @@ enum Phase {
 impl<'a> Driver<'a> {
     /// It takes the observations of the boot, and then [starts](Driver::start).
     pub fn new(plan: &'a Plan, cluster: &Booted<'_>) -> Driver<'a> {
-        let planned = plan.clients.iter().map(|client| Cow::Borrowed(&client.operations[..]));
+        let planned = plan.load.clients.iter().map(|client| Cow::Borrowed(&client.operations[..]));
         // The probe has done its work.
         let all = planned.chain([Cow::Owned(Vec::new()), Cow::Owned(plan.last_reads())]);
         let client = |(operations, number)| Client::new(cluster.sessions.open(number), operations);
-        let operations: usize = plan.clients.iter().map(|client| client.operations.len()).sum();
+        let operations: usize =
+            plan.load.clients.iter().map(|client| client.operations.len()).sum();
         let mut workflow = Api::of(&cluster.profile).workflow(cluster.can);
         if let Some(workflow) = &mut workflow {
             workflow.configure(LockTerms {
-                lease: plan.lease,
-                clients: plan.clients.len(),
-                drains: plan.checks.contains(&Property::LOCK_LIVENESS),
-                tries_renewal: plan.lease.is_some() && plan.baseline.streak > 0,
+                lease: plan.oracle.lease,
+                clients: plan.load.clients.len(),
+                drains: plan.oracle.checks.contains(&Property::LOCK_LIVENESS),
+                tries_renewal: plan.oracle.lease.is_some() && plan.baseline.streak > 0,
                 releases_by_id: plan.target.releases_by_id(),
                 // Plans of earlier releases have neither check.
                 defers_releases: [Property::MUTUAL_EXCLUSION, Property::LOCK_LIVENESS]
                     .iter()
-                    .any(|check| plan.checks.contains(check)),
+                    .any(|check| plan.oracle.checks.contains(check)),
             });
         }
         let workflow = workflow.map(|workflow| lossy::wrap(workflow, plan, &cluster.profile));
         Driver {
             plan,
-            duration: plan.duration,
+            duration: plan.schedule.duration,
             skips_operations: false,
             has_unpadded_number: false,
             now: Nanos::ZERO,
@@ -325,7 +326,7 @@ impl<'a> Driver<'a> {
         assert_eq!(self.phase, Phase::Booted, "a plan starts once");
         (self.now, self.phase, self.phases.ready) = (now, Phase::Faults, Some(now));
         self.keep_quiet();
-        (0..self.plan.clients.len()).for_each(|client| self.schedule(client));
+        (0..self.plan.load.clients.len()).for_each(|client| self.schedule(client));
         self.schedule_nemesis();
         match &mut self.script {
             Some(script) => script.begin(now),
@@ -412,7 +413,7 @@ impl<'a> Driver<'a> {
             Event::Down { node, crashed } => {
                 self.depose(node);
                 // That crash is the finding, and nothing restarts the node.
-                if crashed && self.plan.checks.contains(&Property::NO_CRASH) {
+                if crashed && self.plan.oracle.checks.contains(&Property::NO_CRASH) {
                     self.end_overtime();
                 }
                 self.script.iter_mut().filter(|_| crashed).for_each(|script| script.stopped(node));
@@ -440,7 +441,11 @@ impl<'a> Driver<'a> {
                 }
             }
             Event::Stalled(stall) => {
-                self.wait.add_stall(stall, self.plan.timeouts.operation / WAITS_PER_OPERATION, now);
+                self.wait.add_stall(
+                    stall,
+                    self.plan.load.policy.timeouts.operation / WAITS_PER_OPERATION,
+                    now,
+                );
             }
         }
     }
@@ -479,7 +484,7 @@ impl<'a> Driver<'a> {
         {
             survey.has_response |= has_responded;
         }
-        if self.plan.target.server.is_some() {
+        if self.plan.target.server().is_some() {
             self.last_responses.add(self.now, node, sample);
         }
     }
@@ -522,10 +527,10 @@ impl<'a> Driver<'a> {
     /// The history since the last export, if it takes more than about so many bytes. [`Driver::finish`] leaves it out.
     pub fn export_history(&mut self, bytes: usize) -> Option<Vec<chaos_checker::Event>> {
         let events = self.recorder.export(bytes)?;
-        if self.plan.baseline.awaits_convergence {
-            self.recorder.keep_outline(&events, &self.plan.read);
+        if self.plan.schedule.wait.awaits_convergence {
+            self.recorder.keep_outline(&events, &self.plan.load.read);
         }
-        for client in &mut self.clients[..self.plan.clients.len()] {
+        for client in &mut self.clients[..self.plan.load.clients.len()] {
             client.operations.to_mut().drain(..std::mem::take(&mut client.next));
         }
         Some(events)
@@ -562,7 +567,7 @@ impl<'a> Driver<'a> {
     }
 
     fn reader(&self) -> usize {
-        self.plan.clients.len() + 1
+        self.plan.load.clients.len() + 1
     }
 
     fn set_reads(&mut self, operations: Vec<PlannedOperation>) {
@@ -584,9 +589,10 @@ fn catch_up(plan: &Plan) -> Option<Box<dyn Workflow>> {
     if !plan.reads_in_transactions() {
         return None;
     }
-    let level: Level = plan.checks.iter().filter_map(|check| check.name().parse().ok()).max()?;
+    let level: Level =
+        plan.oracle.checks.iter().filter_map(|check| check.name().parse().ok()).max()?;
     let is_strict = level == Level::StrictSerializable;
-    Some(Box::new(CatchUp::new(&plan.read, plan.time_to_recover(), is_strict)))
+    Some(Box::new(CatchUp::new(&plan.load.read, plan.time_to_recover(), is_strict)))
 }
 
 #[cfg(test)]
@@ -621,11 +627,11 @@ mod tests {
 
     #[test]
     fn each_death_gives_the_cluster_its_time_again() {
-        let (plan, at) = (Plan { drill: vec![NodeSpec::One], ..plan() }, Nanos::from_secs);
+        let (plan, at) = (plan().with_drill(vec![NodeSpec::One]), Nanos::from_secs);
         let mut driver = started(&plan, at(1));
         assert!(!driver.is_over(at(50)), "faults end by an alarm");
         serve(&mut driver, at(50));
-        let deadline = at(50) + plan.recovery;
+        let deadline = at(50) + plan.oracle.recovery;
         assert!(!driver.is_over(deadline) && driver.is_over(deadline + Nanos(1)));
         serve(&mut driver, at(51));
         assert!(driver.is_over(at(51)));
@@ -635,10 +641,14 @@ mod tests {
 
     #[test]
     fn the_date_advances_for_the_lease_of_each_victim_of_the_drill() {
-        let (rules, drill) = (chaos_plan::plan::RULES, vec![NodeSpec::One; 2]);
-        let mut plan = Plan { rules, drill, nodes: 5, clients: Vec::new(), ..plan() };
+        let (rules, drill) = (chaos_plan::plan::Rules::CURRENT, vec![NodeSpec::One; 2]);
+        let mut plan = plan().with_drill(drill).with_clients(Vec::new()).edited(|new| {
+            new.id.rules = rules;
+            new.nodes = 5;
+        });
         let limit = chaos_plan::plan::Overtime::LIMIT;
-        plan.baseline.overtime = Some(chaos_plan::plan::Overtime { limit, has_deadline: false });
+        plan.schedule.wait.overtime =
+            Some(chaos_plan::plan::Overtime { limit, has_deadline: false });
         let (mut driver, mut now, mut leases) = (started(&plan, Nanos::ZERO), Nanos::ZERO, 0);
         while !driver.is_over(now) {
             let event;
@@ -668,7 +678,9 @@ mod tests {
 
     /// When the reader is done after the faults, if each response takes this long.
     fn recovery_with_responses_after(delay: Nanos, has_slow_reads: bool) -> Option<Nanos> {
-        let plan = Plan { recovery: Nanos::from_secs(30), clients: Vec::new(), ..plan() };
+        let plan = plan()
+            .with_clients(Vec::new())
+            .edited(|new| new.oracle.recovery = Nanos::from_secs(30));
         recovery_of(&plan, delay, has_slow_reads)
     }
 
@@ -690,7 +702,7 @@ mod tests {
             };
             driver.on(now, event);
         }
-        Some(driver.finish(now).phases.recovered?.saturating_sub(plan.duration))
+        Some(driver.finish(now).phases.recovered?.saturating_sub(plan.schedule.duration))
     }
 
     #[test]
@@ -704,26 +716,32 @@ mod tests {
     #[test]
     fn keys_that_chaos_has_added_do_not_count_against_the_deadline() {
         let (final_reads, delay) = ((0..40).map(Value::Int).collect(), Nanos::from_millis(200));
-        let mut plan =
-            Plan { final_reads, recovery: Nanos::from_secs(1), clients: Vec::new(), ..plan() };
+        let mut plan = plan().with_clients(Vec::new()).edited(|new| {
+            new.load.final_reads = final_reads;
+            new.oracle.recovery = Nanos::from_secs(1);
+        });
         assert_eq!(recovery_of(&plan, delay, false), None);
-        plan.baseline.timed_keys = Some(3);
+        plan.load.timed_keys = Some(3);
         assert_eq!(recovery_of(&plan, delay, false), Some(delay * 3));
     }
 
     #[test]
     fn successful_reads_do_not_count_against_the_deadline() {
         let (final_reads, at) = ((0..40).map(Value::Int).collect(), Nanos::from_millis);
-        let (rules, clients) = (chaos_plan::plan::RULES, Vec::new());
-        let mut plan = Plan { rules, final_reads, recovery: at(1000), clients, ..plan() };
+        let (rules, clients) = (chaos_plan::plan::Rules::CURRENT, Vec::new());
+        let mut plan = plan().with_clients(clients).edited(|new| {
+            new.id.rules = rules;
+            new.load.final_reads = final_reads;
+            new.oracle.recovery = at(1000);
+        });
         assert_eq!(recovery_of(&plan, at(200), false), Some(Nanos(1)));
-        plan.recovery = at(100);
+        plan.oracle.recovery = at(100);
         assert_eq!(recovery_of(&plan, at(200), false), None, "the first read is late");
     }
 
     #[test]
     fn a_short_delay_postpones_only_the_deadline_and_a_long_one_the_end_of_the_faults() {
-        let (at, rules) = (Nanos::from_millis, chaos_plan::plan::RULES);
+        let (at, rules) = (Nanos::from_millis, chaos_plan::plan::Rules::CURRENT);
         for (delay, is_healed) in [(at(500), true), (at(501), false)] {
             let fault = SlowLink { victims: NodeSpec::One, delay }.into();
             let faults = vec![PlannedFault {
@@ -733,7 +751,10 @@ mod tests {
                 fault,
                 draw: 0,
             }];
-            let plan = Plan { rules, faults, recovery: at(2000), ..plan() };
+            let plan = plan().with_faults(faults).edited(|new| {
+                new.id.rules = rules;
+                new.oracle.recovery = at(2000);
+            });
             let mut driver = started(&plan, at(0));
             driver.on(at(0), Event::Alarm(Alarm::Nemesis));
             driver.on(at(1000), Event::Alarm(Alarm::Heal));
@@ -747,7 +768,7 @@ mod tests {
     #[test]
     fn a_client_disconnects_after_its_last_operation() {
         let mut plan = plan();
-        plan.clients[1].operations = vec![plan.read_of(&Value::Nil); 2];
+        plan.load.clients[1].operations = vec![plan.read_of(&Value::Nil); 2];
         let mut driver = started(&plan, Nanos::ZERO);
         for is_last in [false, true] {
             let attempt = Attempt::Answered(Reply::Ok(Value::Nil));
@@ -803,17 +824,22 @@ mod tests {
     #[test]
     fn a_plan_in_parts_runs_like_the_whole() {
         for plan in (0..30).map(sampled) {
-            assert_eq!(course(&plan, Some(Keep::All)), course(&plan, None), "seed {}", plan.seed);
+            assert_eq!(
+                course(&plan, Some(Keep::All)),
+                course(&plan, None),
+                "seed {}",
+                plan.id.seed
+            );
         }
     }
 
     #[test]
     fn a_run_that_keeps_less_is_that_of_the_plan_without_it() {
         for plan in (0..30).map(sampled) {
-            let mut less = Plan { drill: Vec::new(), tour: Vec::new(), ..plan.clone() };
-            less.faults.retain(|fault| fault.at < Nanos::from_secs(1));
+            let mut less = plan.clone().with_drill(Vec::new()).with_tour(Vec::new());
+            less.retain_faults(|fault| fault.at < Nanos::from_secs(1));
             assert_eq!(course(&plan, Some(Keep::Operations)), course(&less, None));
-            for client in &mut less.clients {
+            for client in &mut less.load.clients {
                 client.operations.retain(|operation| operation.at < Nanos::from_secs(1));
             }
             assert_eq!(course(&plan, Some(Keep::Nothing)), course(&less, None));
@@ -823,7 +849,7 @@ mod tests {
     #[test]
     fn waits_for_a_cpu_extend_a_deadline_and_a_recovery_that_needed_them_is_noted() {
         let (plan, at) = (plan(), Nanos::from_secs);
-        let deadline = at(50) + plan.recovery;
+        let deadline = at(50) + plan.oracle.recovery;
         let recover = |(time, total, longest), responds| {
             let mut driver = started(&plan, at(1));
             driver.on(at(2), Event::Stalled(Stall { total: at(1), longest: at(1) }));
@@ -857,10 +883,10 @@ mod tests {
 
     #[test]
     fn a_plan_without_final_reads_recovers_at_once() {
-        let plan = Plan { final_reads: Vec::new(), ..plan() };
+        let plan = plan().edited(|new| new.load.final_reads = Vec::new());
         let mut driver = started(&plan, Nanos::ZERO);
-        serve(&mut driver, plan.duration);
-        assert!(driver.is_over(plan.duration));
+        serve(&mut driver, plan.schedule.duration);
+        assert!(driver.is_over(plan.schedule.duration));
     }
 
     #[test]

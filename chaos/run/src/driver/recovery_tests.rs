@@ -16,14 +16,12 @@ struct Call {
 }
 
 fn plan(profile: Profile, write: &str, property: Property) -> Plan {
-    let mut plan = Plan {
-        nodes: 2,
-        read: profile.read.to_owned(),
-        checks: vec![property],
-        ..chaos_plan::testing::plan()
-    };
-    plan.baseline.operations = vec![write.to_owned(), plan.read.clone()];
-    plan.baseline.overtime = Some(Overtime { limit: Overtime::LIMIT, has_deadline: false });
+    let mut plan = chaos_plan::testing::plan().with_checks(vec![property]).edited(|new| {
+        new.nodes = 2;
+        new.load.read = profile.read.to_owned();
+    });
+    plan.baseline.operations = vec![write.to_owned(), plan.load.read.clone()];
+    plan.schedule.wait.overtime = Some(Overtime { limit: Overtime::LIMIT, has_deadline: false });
     plan
 }
 
@@ -73,8 +71,8 @@ fn a_lossy_queue_gets_new_messages_until_one_arrives() {
         (SUBMIT, "submit", Property::CONFIRMATION, "never-confirmed"),
         (QUEUE, "enqueue", Property::QUEUE_DELIVERY, "message-lost"),
     ] {
-        let mut plan =
-            Plan { allowed_loss: Some(AllowedLoss::Messages), ..plan(profile, write, property) };
+        let mut plan = plan(profile, write, property)
+            .edited(|new| new.oracle.allowed_loss = Some(AllowedLoss::Messages));
         plan.baseline.concurrency = (write == "submit").then_some(8);
         for (deaf_for, expected) in [(0, "Valid"), (1, "Valid"), (100, "Valid"), (9999, flaw)] {
             let (mut messages, mut sent) = (Vec::<Op>::new(), 0);
@@ -94,18 +92,16 @@ fn a_lossy_queue_gets_new_messages_until_one_arrives() {
                 })
             });
             assert_eq!(found, expected, "{write}, {deaf_for} s");
-            assert!(sent < 100 * plan.final_reads.len(), "{sent}");
+            assert!(sent < 100 * plan.load.final_reads.len(), "{sent}");
         }
     }
 }
 
 #[test]
 fn each_lossy_queue_must_deliver_again() {
-    let mut plan = Plan {
-        allowed_loss: Some(AllowedLoss::Messages),
-        ..plan(QUEUE, "enqueue", Property::QUEUE_DELIVERY)
-    };
-    plan.final_reads.push("late".into());
+    let mut plan = plan(QUEUE, "enqueue", Property::QUEUE_DELIVERY)
+        .edited(|new| new.oracle.allowed_loss = Some(AllowedLoss::Messages));
+    plan.load.final_reads.push("late".into());
     for (deaf_for, expected) in [(100, "Valid"), (9999, "message-lost")] {
         let (mut messages, mut has_lost) = (Vec::<Op>::new(), false);
         let found = verdict(&plan, QUEUE, |Call { op, since_faults, .. }| {
@@ -159,7 +155,10 @@ fn older_plans_and_declared_refusals_demand_no_concurrency() {
     assert_eq!(older.fingerprint(), concurrent().fingerprint());
     assert_eq!(admitting(&older, pool(8, 1)), "Valid");
     let refusals = serde_json::from_str(r#"{ "busy": "transient" }"#).unwrap();
-    assert_eq!(admitting(&Plan { refusals, ..concurrent() }, pool(8, 1)), "Valid");
+    assert_eq!(
+        admitting(&concurrent().edited(|new| new.oracle.refusals = refusals), pool(8, 1)),
+        "Valid"
+    );
 }
 
 #[test]
@@ -169,7 +168,7 @@ fn a_pool_may_warm_up_until_the_deadline() {
     };
     let mut plan = concurrent();
     assert_eq!(admitting(&plan, warms_up), "Valid");
-    plan.baseline.overtime = None;
+    plan.schedule.wait.overtime = None;
     assert_eq!(admitting(&plan, warms_up), "lost-concurrency");
 }
 

@@ -88,7 +88,7 @@ impl Driver<'_> {
         let Some(script) = &mut self.script else { return };
         if let Some(number) = submitted {
             script.completed(number, succeeded);
-        } else if index < self.plan.clients.len() {
+        } else if index < self.plan.load.clients.len() {
             let last = self.clients[index].operations.last();
             let is_read =
                 last.and_then(|it| self.profile.operation(&it.op.f)).is_some_and(|it| it.reads);

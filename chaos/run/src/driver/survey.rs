@@ -100,11 +100,11 @@ impl<'a> Survey<'a> {
                 trials.extend(operations.iter().map(|operation| (node, *operation)));
             }
         }
-        (!trials.is_empty() && !plan.final_reads.is_empty()).then(|| Survey {
+        (!trials.is_empty() && !plan.load.final_reads.is_empty()).then(|| Survey {
             plan,
             probe: shown.and(probe),
             values: Values::new(plan.nodes, 1).above(plan.baseline.values_above),
-            rng: Rng::stream(plan.seed, "baseline"),
+            rng: Rng::stream(plan.id.seed, "baseline"),
             baseline: Pass::new(),
             streak: streak_length(plan),
             is_flaky: false,
@@ -112,7 +112,7 @@ impl<'a> Survey<'a> {
             refusals: BTreeMap::new(),
             round: Round { began: now, queue: trials.clone().into(), ..Round::default() },
             trials,
-            has_aged: plan.baseline.stays_recent,
+            has_aged: plan.schedule.start.stays_recent,
             pass_began: now,
             has_response: false,
         })
@@ -161,7 +161,7 @@ impl<'a> Survey<'a> {
     pub(super) fn next_baseline_pass(&mut self, now: Nanos) -> Option<Nanos> {
         let has_settled = self.has_settled(now);
         // A crash may lose all recent writes, so those of the first pass must be old when the faults begin.
-        if let Some(window) = self.plan.allowed_loss.and_then(AllowedLoss::window)
+        if let Some(window) = self.plan.oracle.allowed_loss.and_then(AllowedLoss::window)
             && !std::mem::replace(&mut self.has_aged, true)
         {
             self.round = Round { began: now + window, ..Round::default() };
@@ -185,13 +185,13 @@ impl<'a> Survey<'a> {
             let count = successes(&self.baseline, probe);
             let wait = match probe {
                 Probe::Responds => SILENCE,
-                Probe::ShowsWrites => self.plan.settle,
+                Probe::ShowsWrites => self.plan.oracle.settle,
                 _ => Nanos::ZERO,
             };
             let is_same = !previous.is_empty() && count == successes(&previous, probe);
             count == trials.len() || (is_same && waited >= wait)
         };
-        self.baseline.iter().all(is_settled) || waited > SILENCE + self.plan.settle
+        self.baseline.iter().all(is_settled) || waited > SILENCE + self.plan.oracle.settle
     }
 
     pub(super) fn is_restored(&mut self) -> bool {
@@ -230,7 +230,7 @@ impl<'a> Survey<'a> {
         match self.probe {
             Some(probe) if op.f == probe.write && is_ok => written.push(op.value.clone()),
             Some(probe) if op.f == probe.write => *was_refused |= works,
-            Some(probe) if op.f == self.plan.read && is_ok => {
+            Some(probe) if op.f == self.plan.load.read && is_ok => {
                 let shows = match done.value {
                     Value::Int(sum) => sum > *sums.entry(node).or_insert(sum),
                     _ => written.iter().any(|value| (probe.shows)(&done.value, value)),
@@ -319,7 +319,7 @@ impl<'a> Survey<'a> {
             add(Probe::Succeeds((*f).to_owned()), unless(has_succeeded));
             add(Probe::Reliable((*f).to_owned()), unless(is_reliable));
         }
-        if operation.f == self.plan.read {
+        if operation.f == self.plan.load.read {
             add(Probe::Responds, unless(has_responded));
             if self.probe.is_some() {
                 add(Probe::ShowsWrites, stale.map_or(unless(has_succeeded), Outcome::Fails));
@@ -329,8 +329,12 @@ impl<'a> Survey<'a> {
 
     /// The nodes at which a read of the last pass has succeeded.
     pub(super) fn readable_nodes(&self) -> BTreeSet<NodeId> {
-        let reads =
-            self.round.pass.get(&Probe::Succeeds(self.plan.read.clone())).into_iter().flatten();
+        let reads = self
+            .round
+            .pass
+            .get(&Probe::Succeeds(self.plan.load.read.clone()))
+            .into_iter()
+            .flatten();
         reads.filter(|sample| sample.works()).map(|sample| sample.node).collect()
     }
 
@@ -366,11 +370,11 @@ pub(super) fn declared_refusal(
 ) -> Option<String> {
     let reason =
         done.error.as_ref().filter(|_| done.kind == EventType::Fail && done.setback.is_none())?;
-    let rules = plan.target.server.as_ref().and_then(|server| server.http());
+    let rules = plan.target.server().and_then(|server| server.http());
     let mut statuses = rules.into_iter().flat_map(HttpRules::client_errors);
     let status = statuses.find(|it| Some(*it) == status);
     status.map(|status| status.to_string()).or_else(|| {
-        let patterns = plan.refusals.patterns(&plan.model).ok()?;
+        let patterns = plan.oracle.refusals.patterns(&plan.oracle.model).ok()?;
         Some(patterns.iter().find(|(pattern, _)| pattern.is_match(reason))?.0.to_string())
     })
 }
@@ -382,7 +386,7 @@ fn successes(pass: &Pass, probe: &Probe) -> usize {
 /// How often an operation must succeed in a row. The node that clients talk to may balance the load over all others.
 fn streak_length(plan: &Plan) -> usize {
     // A queue may lose a first message on a connection that the faults have broken.
-    let least = if plan.allowed_loss == Some(AllowedLoss::Messages) { 5 } else { 1 };
+    let least = if plan.oracle.allowed_loss == Some(AllowedLoss::Messages) { 5 } else { 1 };
     usize::from(plan.nodes.saturating_sub(plan.serving()))
         .max(plan.baseline.streak as usize)
         .max(least)

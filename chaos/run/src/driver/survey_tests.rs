@@ -16,21 +16,19 @@ type Quirk<'a> = &'a mut dyn FnMut(bool, u16, &str) -> Option<Attempt>;
 
 fn plan() -> Plan {
     let operations = vec!["get".to_owned(), "put".to_owned()];
-    Plan {
-        nodes: 3,
-        baseline: Baseline {
-            keys: vec!["x".into(), "y".into()],
-            operations,
-            ..Baseline::default()
-        },
-        checks: vec![Property::LINEARIZABLE, Property::RECOVERY],
-        ..chaos_plan::testing::plan()
-    }
+    chaos_plan::testing::plan()
+        .with_checks(vec![Property::LINEARIZABLE, Property::RECOVERY])
+        .edited(|new| {
+            new.nodes = 3;
+            new.baseline =
+                Baseline { keys: vec!["x".into(), "y".into()], operations, ..Baseline::default() };
+        })
 }
 
 /// The key `y` has a value from the start.
 fn execute(plan: &Plan, quirk: Quirk<'_>) -> Recorded {
-    let booted = Booted::for_test(plan, if plan.model == "counter" { COUNTER } else { KEY_VALUE });
+    let booted =
+        Booted::for_test(plan, if plan.oracle.model == "counter" { COUNTER } else { KEY_VALUE });
     let (mut driver, mut now, mut trace) = (Driver::new(plan, &booted), Nanos::ZERO, Vec::new());
     let mut store = BTreeMap::from([(Value::from("y"), Value::from("seeded"))]);
     let mut facts = Facts::default();
@@ -149,7 +147,7 @@ fn an_operation_must_succeed_as_often_in_a_row_as_before() {
 #[test]
 fn a_server_that_fails_at_random_is_blamed_only_if_it_fails_more_often_afterwards() {
     let mut plan = with_overtime(true);
-    (plan.baseline.streak, plan.recovery) = (5, Nanos::from_secs(5));
+    (plan.baseline.streak, plan.oracle.recovery) = (5, Nanos::from_secs(5));
     let violations = |before: u64, after: u64| {
         let is_violated = |seed: &u64| {
             let mut rng = Rng::new(*seed);
@@ -216,7 +214,7 @@ fn only_a_declared_refusal_counts_as_working() {
     };
     assert_eq!(verdict(&plan(), quirk), "`put` succeeded at n1");
     let refusals = serde_json::from_str(r#"{ "sold out": "transient" }"#).unwrap();
-    assert_eq!(verdict(&Plan { refusals, ..plan() }, quirk), "Valid");
+    assert_eq!(verdict(&plan().edited(|new| new.oracle.refusals = refusals), quirk), "Valid");
 }
 
 #[test]
@@ -229,14 +227,14 @@ fn new_writes_follow_the_final_reads_and_are_recorded_only_before_a_drill() {
         later.step_by(2).map(|it| it.f.clone()).collect::<Vec<_>>()
     };
     assert_eq!(calls(&plan()), ["get", "get"]);
-    assert_eq!(calls(&Plan { drill: vec![NodeSpec::One], ..plan() })[..3], ["get", "get", "put"]);
+    assert_eq!(calls(&plan().with_drill(vec![NodeSpec::One]))[..3], ["get", "get", "put"]);
 }
 
 #[test]
 fn the_refusals_of_followers_are_no_success_but_that_of_a_leader_is() {
     let refusals =
         serde_json::from_str(r#"{ "sold out": "transient", "follower": "transient" }"#).unwrap();
-    let plan = Plan { refusals, ..plan() };
+    let plan = plan().edited(|new| new.oracle.refusals = refusals);
     for (of_leader, expected) in [("sold out", "Valid"), ("follower", "`put` succeeded at n1")] {
         let found = verdict(&plan, &mut |healed, node, f| {
             let reason = if node == 1 { healed.then_some(of_leader)? } else { "follower" };
@@ -250,13 +248,11 @@ fn the_refusals_of_followers_are_no_success_but_that_of_a_leader_is() {
 fn a_counter_must_grow_again() {
     let operations = vec!["add".to_owned(), "read".to_owned()];
     let baseline = Baseline { operations, ..Baseline::default() };
-    let plan = Plan {
-        baseline,
-        read: "read".to_owned(),
-        model: "counter".to_owned(),
-        checks: vec![Property::RECOVERY],
-        ..plan()
-    };
+    let plan = plan().with_checks(vec![Property::RECOVERY]).edited(|new| {
+        new.baseline = baseline;
+        new.load.read = "read".to_owned();
+        new.oracle.model = "counter".to_owned();
+    });
     for (freezes, expected) in [(false, "Valid"), (true, "new writes became visible at n1")] {
         let mut sum = 0;
         let found = verdict(&plan, &mut |healed, _, f| {
@@ -269,7 +265,7 @@ fn a_counter_must_grow_again() {
 
 fn with_overtime(has_deadline: bool) -> Plan {
     let mut plan = plan();
-    plan.baseline.overtime = Some(Overtime { limit: Overtime::LIMIT, has_deadline });
+    plan.schedule.wait.overtime = Some(Overtime { limit: Overtime::LIMIT, has_deadline });
     plan
 }
 

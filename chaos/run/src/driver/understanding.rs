@@ -59,7 +59,8 @@ impl Understanding {
 impl Driver<'_> {
     /// Returns the attempt as the history must have it.
     pub(super) fn understand(&mut self, client: usize, attempt: Attempt) -> Attempt {
-        let (Some(_), Some(op)) = (&self.plan.target.server, self.clients[client].sending()) else {
+        let (Some(_), Some(op)) = (self.plan.target.server(), self.clients[client].sending())
+        else {
             return attempt;
         };
         let (f, understanding) = (op.f.as_str(), &mut self.understanding);

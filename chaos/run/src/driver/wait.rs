@@ -99,9 +99,9 @@ impl Wait {
             stage: Stage::Reads,
             since: Nanos::ZERO,
             usual: Nanos::MAX,
-            overtime: plan.baseline.overtime.map_or(Nanos::ZERO, |overtime| overtime.limit),
+            overtime: plan.schedule.wait.overtime.map_or(Nanos::ZERO, |overtime| overtime.limit),
             is_stated: plan.has_deadline(),
-            date: if can_advance_date && plan.baseline.whole_wait.is_none() {
+            date: if can_advance_date && plan.schedule.wait.whole_limit.is_none() {
                 Date::MayAdvance
             } else {
                 Date::Fixed
@@ -213,7 +213,7 @@ impl Driver<'_> {
 
     /// The time that the workload allows for a stage which begins now.
     pub(super) fn usual_end(&self) -> Nanos {
-        self.now + self.plan.settle + self.plan.time_to_recover()
+        self.now + self.plan.oracle.settle + self.plan.time_to_recover()
     }
 
     /// Records that a stage is in overtime, and asks now and then whether waiting can still change the verdict.
@@ -223,8 +223,10 @@ impl Driver<'_> {
             self.record(Note::Overdue(stage));
         }
         // A last test command needs a cluster that has had its whole time.
-        let has_command = self.plan.template.as_ref().is_some_and(Template::has_ending);
-        if self.now >= self.wait.next_check && self.plan.baseline.ends_at_violation && !has_command
+        let has_command = self.plan.load.template.as_ref().is_some_and(Template::has_ending);
+        if self.now >= self.wait.next_check
+            && self.plan.schedule.wait.ends_at_violation
+            && !has_command
         {
             self.wait.next_check = self.now * 2;
             self.commands.push_back(Command::FindViolation);
@@ -273,7 +275,7 @@ impl Driver<'_> {
         if advances {
             self.wait.date = Date::Advanced(self.now);
             self.record_date_jump(false);
-            if !self.plan.baseline.keeps_date {
+            if !self.plan.schedule.wait.keeps_date {
                 self.commands.push_back(Command::AdvanceDate(DAY));
             }
         }
@@ -294,7 +296,7 @@ impl Driver<'_> {
     }
 
     fn record_date_jump(&mut self, has_helped: bool) {
-        if self.plan.baseline.keeps_date {
+        if self.plan.schedule.wait.keeps_date {
             return;
         }
         self.record(Note::Diagnostic(Diagnostic::DateAdvanced {

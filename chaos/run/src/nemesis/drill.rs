@@ -11,7 +11,7 @@ use super::Nemesis;
 use chaos_node::{Nanos, NodeId, Rng};
 use chaos_plan::faults::kill::Kill;
 use chaos_plan::faults::{NodeSpec, Order, View};
-use chaos_plan::plan::{Ending, Plan, Silence};
+use chaos_plan::plan::{LastPart, Plan, Silence};
 use std::collections::VecDeque;
 
 /// The deaths to come.
@@ -30,12 +30,12 @@ pub(super) struct Drill {
 impl Drill {
     pub(super) fn new(plan: &Plan) -> Drill {
         Drill {
-            victims: plan.drill.iter().copied().collect(),
-            tour: plan.tour.iter().cloned().collect(),
+            victims: plan.drill().iter().copied().collect(),
+            tour: plan.tour().iter().cloned().collect(),
             alive: (1..=plan.serving()).map(NodeId).collect(),
             others: (plan.serving() + 1..=plan.nodes).map(NodeId).collect(),
-            rng: Rng::stream(plan.seed, "drill victims"),
-            silence: plan.baseline.silence,
+            rng: Rng::stream(plan.id.seed, "drill victims"),
+            silence: plan.schedule.silence,
             silenced: Vec::new(),
         }
     }
@@ -52,7 +52,7 @@ impl Drill {
         }
     }
 
-    pub(super) fn extend(&mut self, ending: &Ending) {
+    pub(super) fn extend(&mut self, ending: &LastPart) {
         self.victims.extend(&ending.drill);
         self.tour.extend(ending.tour.iter().cloned());
     }
@@ -164,7 +164,7 @@ mod tests {
     #[test]
     fn a_turn_of_the_tour_delays_no_message() {
         let tour = vec![(1..=3).map(NodeId).collect(), (2..=4).map(NodeId).collect()];
-        let mut nemesis = Nemesis::new(&Plan { tour, ..plan("target: raft", 1) }, no_limits);
+        let mut nemesis = Nemesis::new(&plan("target: raft", 1).with_tour(tour), no_limits);
         for now in [1, 2] {
             assert!(!nemesis.drill(Nanos(now), &View::default()).is_empty());
             assert_eq!(nemesis.last_arrival(), Nanos::ZERO);
@@ -174,7 +174,7 @@ mod tests {
     #[test]
     fn the_leader_dies_if_it_is_known_and_alive() {
         let drill = vec![NodeSpec::Leader; 2];
-        let plan = Plan { drill, ..plan("target: raft", 1) };
+        let plan = plan("target: raft", 1).with_drill(drill);
         let leader = NodeId(4);
         let deaths = deaths(&plan, Some(leader));
         assert_eq!(deaths[0], Order::Kill(leader));
@@ -185,14 +185,14 @@ mod tests {
     fn followers_die_under_their_leader() {
         let leader = NodeId(4);
         for seed in 0..20 {
-            let plan = Plan { drill: vec![NodeSpec::One; 2], ..plan("target: raft", seed) };
+            let plan = plan("target: raft", seed).with_drill(vec![NodeSpec::One; 2]);
             assert!(!deaths(&plan, Some(leader)).contains(&Order::Kill(leader)));
         }
     }
 
     #[test]
     fn only_systems_that_promise_it_have_a_drill() {
-        let drill = |text| plan(text, 1).drill.len();
+        let drill = |text| plan(text, 1).drill().len();
         assert_eq!(drill("target: raft"), 2);
         assert_eq!(drill("target: raft\ndrill: false"), 0);
         assert_eq!(drill("target: { name: raft, options: { members: 3 } }"), 0);
@@ -204,7 +204,8 @@ mod tests {
 
     #[test]
     fn some_runs_kill_leaders_and_others_followers() {
-        let rules: BTreeSet<_> = (0..20).map(|seed| plan("target: raft", seed).drill).collect();
+        let rules: BTreeSet<_> =
+            (0..20).map(|seed| plan("target: raft", seed).drill().to_vec()).collect();
         assert_eq!(rules.len(), 2, "{rules:?}");
     }
 }

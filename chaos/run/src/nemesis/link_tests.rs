@@ -14,8 +14,8 @@ fn only_the_links_of_the_leader_get_slow() {
     let workload = load("w.yaml", text, &crate::test_targets()).expect("it is valid");
     let mut plan: Plan = draw::plan(&workload, 1);
     let (victims, delay) = (NodeSpec::Leader, Nanos::from_millis(7));
-    assert!(plan.faults.iter().all(|fault| fault.fault == SlowLink { victims, delay }.into()));
-    plan.faults.truncate(1);
+    assert!(plan.faults().iter().all(|fault| fault.fault == SlowLink { victims, delay }.into()));
+    plan.set_faults(plan.faults()[..1].to_vec());
     let mut nemesis = Nemesis::new(&plan, no_limits);
     let at = nemesis.next().expect("the fault is to come");
     let orders = nemesis.act(at, &View { leader: Some(NodeId(2)) });

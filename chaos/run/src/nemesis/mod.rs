@@ -105,10 +105,11 @@ impl Nemesis {
     pub fn new(plan: &Plan, limits: Limits) -> Nemesis {
         let picks = |fault: &PlannedFault| matches!(fault.when, Moment::AnyEvent { .. });
         Nemesis {
-            events: (plan.duration == OPEN_ENDED || plan.faults.iter().any(picks)).then(Vec::new),
+            events: (plan.schedule.duration == OPEN_ENDED || plan.faults().iter().any(picks))
+                .then(Vec::new),
             drill: Drill::new(plan),
-            server: if plan.baseline.ignores_roles { None } else { plan.target.server.clone() },
-            ..Nemesis::of(&plan.target, plan.nodes, plan.faults.clone(), limits)
+            server: if plan.schedule.ignores_roles { None } else { plan.target.server().cloned() },
+            ..Nemesis::of(&plan.target, plan.nodes, plan.faults().to_vec(), limits)
         }
     }
 
@@ -132,7 +133,7 @@ impl Nemesis {
         agenda.sort_by(|a, b| b.cmp(a));
         Nemesis {
             nodes: (1..=nodes).map(NodeId).collect(),
-            server: target.server.clone(),
+            server: target.server().cloned(),
             limits,
             faults,
             agenda,
@@ -146,7 +147,7 @@ impl Nemesis {
             quiet_until: Nanos::ZERO,
             records: BTreeMap::new(),
             done: Done::new(
-                target.server.iter().flat_map(|server| server.upgrade_order()).collect(),
+                target.server().into_iter().flat_map(|server| server.upgrade_order()).collect(),
             ),
             drill: Drill::none(),
         }
@@ -466,7 +467,7 @@ mod tests {
             fault,
             draw: at,
         });
-        Plan { faults: planned.collect(), ..draw::plan(&workload, 1) }
+        draw::plan(&workload, 1).with_faults(planned.collect())
     }
 
     fn kill(node: u16) -> Fault {
@@ -650,8 +651,8 @@ mod tests {
     fn a_fault_that_waits_for_an_election_strikes_then_and_lasts_from_then() {
         let mut plan = plan(vec![(10, 20, kill(1)), (50, 20, kill(2))]);
         let reflex = Nanos(3);
-        plan.faults[0].when = Moment::Election { reflex };
-        plan.faults[1].when = Moment::Leadership { reflex };
+        plan.faults_mut()[0].when = Moment::Election { reflex };
+        plan.faults_mut()[1].when = Moment::Leadership { reflex };
         let (mut nemesis, view) = (Nemesis::new(&plan, no_limits), View::default());
         let node = NodeId(2);
         assert!(!nemesis.saw(node, &role(Role::Candidate), Nanos(5)));
@@ -679,8 +680,8 @@ mod tests {
         let one = || Fault::from(Kill { victims: NodeSpec::One });
         let mut plan = plan(vec![(10, 20, one()), (10, 20, one())]);
         let reflex = Nanos(3);
-        plan.faults[0].when = Moment::Event { name: "snapshot".to_owned(), reflex };
-        plan.faults[1].when = Moment::AnyEvent { reflex };
+        plan.faults_mut()[0].when = Moment::Event { name: "snapshot".to_owned(), reflex };
+        plan.faults_mut()[1].when = Moment::AnyEvent { reflex };
         let (mut nemesis, view) = (Nemesis::new(&plan, no_limits), View::default());
         nemesis.saw(NodeId(4), &note("vote"), Nanos(5));
         assert_eq!(nemesis.act(Nanos(10), &view), []);
@@ -693,7 +694,7 @@ mod tests {
     #[test]
     fn a_fault_that_waits_for_any_event_strikes_at_once_if_the_target_reports_none() {
         let mut plan = plan(vec![(10, 20, kill(1))]);
-        plan.faults[0].when = Moment::AnyEvent { reflex: Nanos(3) };
+        plan.faults_mut()[0].when = Moment::AnyEvent { reflex: Nanos(3) };
         assert_eq!(story(&plan)[0], (10, Order::Kill(NodeId(1))));
     }
 }

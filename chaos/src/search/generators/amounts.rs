@@ -71,7 +71,7 @@ pub(super) fn open(state: &mut State, weight: u64) -> Option<Share> {
     amounts.extend(allows(state, Data::Aged(FIRST_TIME)).then_some((Amount::Idleness, 2, 4)));
     let mut seen = BTreeSet::new();
     for (index, fault) in faults.iter().enumerate() {
-        if let Some(window) = workload.allowed_loss.and_then(AllowedLoss::window)
+        if let Some(window) = workload.oracle.allowed_loss.and_then(AllowedLoss::window)
             && (fault.kills_all() || (fault.is_crash() && fault.victim == Victim::Leader))
             && (fault.has_episodes && !fault.is_long)
         {

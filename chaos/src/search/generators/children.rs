@@ -65,7 +65,8 @@ impl Children {
 
     pub(super) fn observe(&mut self, state: &mut State, result: &RunResult) {
         let plan = &result.plan;
-        let depth = plan.faults.iter().filter(|it| matches!(it.when, Moment::Point { .. })).count();
+        let depth =
+            plan.faults().iter().filter(|it| matches!(it.when, Moment::Point { .. })).count();
         // After a backlog, a child would not have the load of its parent.
         let is_unsuitable = result.progress.backlog_pace.is_some() || plan.has_startup_faults();
         if depth >= DEEPEST || is_unsuitable || plan.has_generated_steps() {
@@ -128,7 +129,7 @@ impl Children {
             it.fault.kind() == source.kind
                 && (it.at..it.at + source.every / 4).contains(&sighting.at)
         };
-        if !source.has_default_interval && parent.faults.iter().any(is_recent) {
+        if !source.has_default_interval && parent.faults().iter().any(is_recent) {
             return None;
         }
         let tenths =
@@ -150,7 +151,7 @@ impl Children {
             let restart = all.find(|fault| matches!(fault, Fault::Kill(_)));
             ending::add(&mut plan, sighting.at + DRIFT, restart);
         }
-        Some((plan, parent.id()))
+        Some((plan, parent.run_id()))
     }
 }
 
@@ -165,8 +166,8 @@ fn forms(workload: &Workload, allowed: &Allowed, at: &Sighting, prefers_all: boo
 /// The parent up to this time, and then only this fault.
 fn child(workload: &Workload, parent: &Plan, fault: PlannedFault, time: Nanos) -> Plan {
     let mut faults: Vec<_> =
-        parent.faults.iter().filter(|it| it.at < time).cloned().chain([fault]).collect();
-    let mut workload = draw::choose(workload, parent.seed);
+        parent.faults().iter().filter(|it| it.at < time).cloned().chain([fault]).collect();
+    let mut workload = draw::choose(workload, parent.id.seed);
     let usual = workload.duration;
     // Earlier faults may be long.
     let healed = faults.iter().map(|it| (it.at + it.lasts).min(time + usual)).max().unwrap_or(time);
@@ -175,14 +176,17 @@ fn child(workload: &Workload, parent: &Plan, fault: PlannedFault, time: Nanos) -
     if !ending::writes_in_baseline(parent) {
         end = end.max(usual);
     }
-    workload.duration = parent.duration.max(end);
-    let mut plan = draw::with_faults(&workload, parent.seed, faults);
-    plan.clients.iter_mut().for_each(|client| client.operations.retain(|it| it.at < end));
+    workload.duration = parent.schedule.duration.max(end);
+    let mut plan = draw::with_faults(&workload, parent.id.seed, faults);
+    plan.load.clients.iter_mut().for_each(|client| client.operations.retain(|it| it.at < end));
     plan.baseline.values_above = plan.baseline.values_above.max(parent.baseline.values_above);
-    plan.baseline.observe = parent.baseline.observe;
-    let mut machine = parent.machine.clone();
+    plan.schedule.start.observe = parent.schedule.start.observe;
+    let mut machine = parent.exact.machine.clone();
     machine.iter_mut().for_each(|machine| machine.loops = None);
-    Plan { duration: end, boot: parent.boot.clone(), machine, ..plan }
+    plan.with_duration(end).edited(|new| {
+        new.exact.boot = parent.exact.boot.clone();
+        new.exact.machine = machine;
+    })
 }
 
 /// False if the fault does about the same at a neighbouring point.

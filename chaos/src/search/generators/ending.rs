@@ -6,32 +6,31 @@ use chaos_node::{Nanos, NodeId};
 
 /// Whether reads show anything. Without a write before them, the run would be unknown.
 pub(super) fn suits(plan: &Plan) -> bool {
-    plan.model != NO_MODEL && !plan.final_reads.is_empty() && writes_in_baseline(plan)
+    plan.oracle.model != NO_MODEL && !plan.load.final_reads.is_empty() && writes_in_baseline(plan)
 }
 
 pub(super) fn writes_in_baseline(plan: &Plan) -> bool {
-    plan.write.as_ref().is_some_and(|write| plan.baseline.operations.contains(write))
+    plan.load.write.as_ref().is_some_and(|write| plan.baseline.operations.contains(write))
 }
 
 /// Replaces the operations from this time on. The final reads follow the restart.
 pub(super) fn add(plan: &mut Plan, from: Nanos, restart: Option<Fault>) {
-    let (nodes, mut clients) = (plan.serving(), std::mem::take(&mut plan.clients));
-    let reads =
-        plan.final_reads.iter().flat_map(|key| (1..=nodes).map(move |node| (key, NodeId(node))));
+    let (nodes, mut clients) = (plan.serving(), std::mem::take(&mut plan.load.clients));
+    let reads = plan
+        .load
+        .final_reads
+        .iter()
+        .flat_map(|key| (1..=nodes).map(move |node| (key, NodeId(node))));
     let mut late: Vec<_> =
         clients.iter_mut().flat_map(|it| &mut it.operations).filter(|it| it.at >= from).collect();
     late.sort_by_key(|operation| operation.at);
     for (operation, (key, node)) in late.into_iter().zip(reads.cycle()) {
         *operation = PlannedOperation { at: operation.at, first: Some(node), ..plan.read_of(key) };
     }
-    plan.clients = clients;
-    let (at, lasts) = (plan.duration, Nanos::from_millis(10));
-    plan.faults.extend(restart.map(|fault| PlannedFault {
-        at,
-        when: Moment::Anytime,
-        lasts,
-        fault,
-        draw: 0,
-    }));
-    plan.duration += lasts;
+    plan.load.clients = clients;
+    let (at, lasts) = (plan.schedule.duration, Nanos::from_millis(10));
+    let restart =
+        restart.map(|fault| PlannedFault { at, when: Moment::Anytime, lasts, fault, draw: 0 });
+    plan.set_faults(plan.faults().iter().cloned().chain(restart).collect());
+    plan.schedule.duration += lasts;
 }

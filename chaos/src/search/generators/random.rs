@@ -39,7 +39,7 @@ impl PlanGenerator for Random {
             for id in known {
                 avoid(&mut plan, id);
             }
-            if plan.faults != draw::plan(workload, seed).faults {
+            if plan.faults() != draw::plan(workload, seed).faults() {
                 return Some(Proposal::new("other faults", Some(plan), entry));
             }
         }

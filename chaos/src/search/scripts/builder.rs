@@ -75,14 +75,14 @@ impl<'a> Builder<'a> {
             mix.retain(|(operation, weight)| *weight > 0 && wanted(operation));
             (!mix.is_empty() || workload.target.is_clientless()).then_some(mix)
         };
-        let has_leaders = workload.target.server.as_ref().is_none_or(|it| it.reports_leaders());
+        let has_leaders = workload.target.server().is_none_or(|it| it.reports_leaders());
         let mut least =
             if has_leaders || world.is_deterministic() { REACTION } else { BRIEF_REACTION };
-        if let Some(deadline) = workload.failover {
+        if let Some(deadline) = workload.oracle.failover {
             // `availability` needs several attempts after the deadline.
             least = least.max(deadline * 2);
         }
-        let restart = workload.recovery.max(workload.startup.unwrap_or_default());
+        let restart = workload.oracle.recovery.max(workload.startup.unwrap_or_default());
         Some(Builder {
             workload,
             faults,
@@ -111,7 +111,7 @@ impl<'a> Builder<'a> {
             let operations = self.mixed(self.workload.duration.0 / self.every.0.max(1));
             self.work(operations, all());
         }
-        if self.workload.has_default_rate {
+        if self.workload.is_default.rate {
             self.every = Nanos::ZERO;
         }
     }
@@ -121,6 +121,7 @@ impl<'a> Builder<'a> {
         !self.workload.is_external
             && self
                 .workload
+                .oracle
                 .checks
                 .iter()
                 .any(|check| !check.is_built_in() || *check == Property::ONE_LEADER)
@@ -130,7 +131,7 @@ impl<'a> Builder<'a> {
     pub(super) fn begin(&mut self, name: &str, index: u64, episodes: u64) {
         self.mark(name, index, episodes);
         // Then only the responses limit the rate.
-        let is_saturated = self.workload.has_default_rate && self.one_in(3);
+        let is_saturated = self.workload.is_default.rate && self.one_in(3);
         self.every = if is_saturated { Nanos::ZERO } else { self.workload.every };
         if std::mem::take(&mut self.is_hurried) {
             return;
@@ -298,7 +299,10 @@ impl Builder<'_> {
     /// Whether a client may wait for a response until after a failover.
     pub(super) fn may_be_patient(&self) -> bool {
         self.workload.clients > 1
-            && crate::plan::allows_patience(self.workload.timeouts, &self.workload.checks)
+            && crate::plan::allows_patience(
+                self.workload.policy.timeouts,
+                &self.workload.oracle.checks,
+            )
     }
 
     /// Sends each operation to one node only, and does not wait for responses, which may come after a failover or never.
@@ -325,8 +329,8 @@ impl Builder<'_> {
 
     /// Sends operations, and waits until they are over or the system is plainly absent.
     pub(super) fn work(&mut self, operations: Vec<PlannedOperation>, to: Selection) {
-        let each = self.every * 2 + self.workload.timeouts.attempt / 10;
-        let within = self.workload.timeouts.attempt + each * operations.len() as u64;
+        let each = self.every * 2 + self.workload.policy.timeouts.attempt / 10;
+        let within = self.workload.policy.timeouts.attempt + each * operations.len() as u64;
         self.load(operations, to);
         self.await_at_most(Condition::Idle, all(), within);
     }

@@ -105,12 +105,12 @@ pub(super) fn build(builder: &mut Builder<'_>, episodes: u64) {
 
 /// A workload that lists its faults gets no others.
 fn delays_messages(workload: &Workload) -> bool {
-    workload.has_default_faults
+    workload.is_default.faults
 }
 
 /// A correct leader may stay while its messages are late, and then serves nobody in time.
 pub(super) fn slows_leaders(workload: &Workload) -> bool {
-    delays_messages(workload) && !workload.checks.contains(&Property::AVAILABILITY)
+    delays_messages(workload) && !workload.oracle.checks.contains(&Property::AVAILABILITY)
 }
 
 struct Episode<'a, 'b> {

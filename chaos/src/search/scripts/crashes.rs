@@ -43,7 +43,7 @@ fn after_acknowledgement(builder: &mut Builder<'_>) {
     builder.await_at_most(
         Condition::Writes(count as u32),
         all(),
-        builder.workload.timeouts.operation * count,
+        builder.workload.policy.timeouts.operation * count,
     );
     if builder.one_in(4) {
         let time = builder.up_to(100);
@@ -69,7 +69,7 @@ fn disk_error(builder: &mut Builder<'_>) {
             continue;
         }
         // A store may refuse all writes until its restart.
-        let (key, time) = (builder.hot_key(), builder.workload.timeouts.operation);
+        let (key, time) = (builder.hot_key(), builder.workload.policy.timeouts.operation);
         builder.probe(&all(), time, |it, _| it.write(&key));
         builder.await_at_most(Condition::Writes(1), all(), time);
         let writes = builder.lasting_writes(3);

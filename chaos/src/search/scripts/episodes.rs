@@ -68,7 +68,7 @@ pub(in crate::search) fn plan(state: &State, episodes: &[Episode], seed: u64) ->
     }
     let mut plan = run.builder.finish(seed);
     if data == Data::Empty {
-        (plan.baseline.starts_empty, plan.baseline.operations) = (true, Vec::new());
+        (plan.schedule.start.is_empty, plan.baseline.operations) = (true, Vec::new());
     }
     Some(plan)
 }
@@ -87,7 +87,7 @@ impl<'a> Run<'a> {
     pub fn new(state: &State, workload: &'a Workload, role: NodeId, seed: u64) -> Option<Run<'a>> {
         let faults =
             Faults::sample(workload, state.world, role, &mut Rng::stream(seed, "episodes"));
-        let window = workload.allowed_loss.and_then(AllowedLoss::window);
+        let window = workload.oracle.allowed_loss.and_then(AllowedLoss::window);
         let window = window
             .filter(|window| state.world.is_deterministic() || *window <= LONGEST_REAL_WINDOW);
         let builder = Builder::new(workload, state.world, faults, seed)?;
@@ -166,7 +166,7 @@ impl<'a> Run<'a> {
             let operations =
                 self.concurrent_operations(2 * u64::from(self.builder.workload.clients));
             self.builder.load(operations, all());
-            let within = self.builder.workload.timeouts.operation;
+            let within = self.builder.workload.policy.timeouts.operation;
             self.builder.await_at_most(Condition::Operations(3), all(), within);
         }
         for fault in episode.companion.iter().chain([&episode.fault]) {
@@ -197,7 +197,7 @@ impl<'a> Run<'a> {
             // Its peers notice the crash when they use their connections.
             let operations = self.concurrent_operations(self.builder.workload.clients.into());
             self.builder.load(operations, all());
-            self.builder.wait(self.builder.workload.timeouts.attempt);
+            self.builder.wait(self.builder.workload.policy.timeouts.attempt);
         }
         self.builder.load(Vec::new(), all());
         self.builder.wait(DOWNTIME);
@@ -208,7 +208,7 @@ impl<'a> Run<'a> {
     /// Most servers read their files before they open their port, and join their peers after.
     fn await_moment(&mut self, episode: &Episode) {
         let within = match episode.situation.moment {
-            Moment::Recovery => self.builder.workload.recovery.min(LONGEST_START),
+            Moment::Recovery => self.builder.workload.oracle.recovery.min(LONGEST_START),
             _ if episode.fault.kills() => self.builder.up_to(1000),
             _ => return,
         };
@@ -234,7 +234,7 @@ impl<'a> Run<'a> {
                 Load::Light => LIGHT_GAP,
                 Load::Usual => workload.every.max(time / SLOWDOWN),
                 // While nothing responds, this keeps all clients waiting.
-                Load::Saturated => workload.timeouts.operation / clients,
+                Load::Saturated => workload.policy.timeouts.operation / clients,
             };
             time += gap;
             if time >= lasts {
@@ -314,7 +314,9 @@ impl<'a> Run<'a> {
         // A stated deadline counts from the last fault. So a cluster that misses it ends the script, and gets no further fault.
         let workload = self.builder.workload;
         let within = match workload.overtime {
-            Some(overtime) if overtime.has_deadline => workload.settle + workload.recovery,
+            Some(overtime) if overtime.has_deadline => {
+                workload.oracle.settle + workload.oracle.recovery
+            }
             _ => self.builder.reaction,
         };
         self.builder.await_listening_within(at.clone(), within);

@@ -54,7 +54,7 @@ impl Faults {
             faults
         };
         let mut nodes: Vec<NodeId> = (1..=workload.nodes).map(NodeId).collect();
-        let role = |node| workload.target.server.as_ref()?.role_of(node);
+        let role = |node| workload.target.server()?.role_of(node);
         nodes.retain(|node| role(*node) == role(first));
         let mut of_any = on(NodeSpec::Node(first));
         for &node in &nodes {

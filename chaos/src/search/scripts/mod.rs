@@ -87,9 +87,9 @@ pub(super) fn has_slow_links(workload: &Workload, world: WorldKind) -> bool {
 }
 
 pub(super) fn reports_leaders(workload: &Workload) -> bool {
-    match &workload.target.server {
+    match workload.target.server() {
         Some(server) => server.reports_leaders(),
-        None => workload.checks.contains(&Property::ELECTION_SAFETY),
+        None => workload.oracle.checks.contains(&Property::ELECTION_SAFETY),
     }
 }
 
@@ -103,7 +103,7 @@ fn sample(workload: &Workload, world: WorldKind, family: Family, rng: &mut Rng) 
         // Among other services, replicas without a leader are mostly stateless.
         Family::Churn => {
             let are_all = faults.replicas.len() == usize::from(workload.nodes);
-            let has_log = workload.checks.contains(&Property::STATE_MACHINE_SAFETY);
+            let has_log = workload.oracle.checks.contains(&Property::STATE_MACHINE_SAFETY);
             let fails_over = reports_leaders(workload)
                 || (are_all
                     && (workload.is_external || has_log || workload.profile.spare.is_some()));
@@ -156,7 +156,7 @@ impl Scripts<'_> {
     }
 
     fn churn(&self, mut workload: Workload, turn: u64, seed: u64, rng: &mut Rng) -> Option<Plan> {
-        if workload.has_default_clients && workload.checks.contains(&Property::LINEARIZABLE) {
+        if workload.is_default.clients && workload.oracle.checks.contains(&Property::LINEARIZABLE) {
             workload.clients = workload.clients.max(CHURN_CLIENTS);
         }
         let faults = sample(&workload, self.world, Family::Churn, rng)?;

@@ -80,7 +80,7 @@ fn ask_old(builder: &mut Builder<'_>, key: &Value) {
 /// It does not wait for responses, which may never come.
 fn send_to_old(builder: &mut Builder<'_>, mut operations: Vec<PlannedOperation>) {
     // The majority gets no requests meanwhile, which must not look like an outage.
-    let time = (builder.workload.timeouts.attempt / 3).min(Nanos::from_millis(200));
+    let time = (builder.workload.policy.timeouts.attempt / 3).min(Nanos::from_millis(200));
     let most = time / 2 / operations.len() as u64;
     for operation in &mut operations {
         (operation.at, operation.stays, operation.once) = (operation.at.min(most), true, true);
@@ -174,11 +174,12 @@ pub(super) fn prepare_drill(builder: &mut Builder<'_>) {
     let is_open = workload.drill.is_none() && !workload.tour && workload.profile.spare.is_none();
     // A deadline for the recovery says nothing about the time of a failover.
     let can_wait = workload.overtime.is_some_and(|it| !it.has_deadline);
-    let asks_each_node = workload.read.own_state || workload.checks.contains(&Property::EVENTUAL);
+    let asks_each_node =
+        workload.read.own_state || workload.oracle.checks.contains(&Property::EVENTUAL);
     let is_suitable = is_open
         && can_wait
         // A drill leaves nodes dead.
-        && !workload.checks.contains(&Property::HEALTH)
+        && !workload.oracle.checks.contains(&Property::HEALTH)
         && !asks_each_node
         && is_used(workload.read.f)
         && workload.profile.write.is_some_and(is_used)

@@ -50,8 +50,8 @@ fn a_correct_raft_reacts_to_all_sequences_and_is_valid() {
     {
         let execution = run(&plan);
         let outcomes = check(&plan, &execution, &Budget::default());
-        assert_eq!(Status::of(&outcomes), Status::Valid, "seed {}: {outcomes:?}", plan.seed);
-        assert_eq!(execution.script, Some(ScriptEnd::Passed), "seed {}", plan.seed);
+        assert_eq!(Status::of(&outcomes), Status::Valid, "seed {}: {outcomes:?}", plan.id.seed);
+        assert_eq!(execution.script, Some(ScriptEnd::Passed), "seed {}", plan.id.seed);
         let stored: Plan = serde_json::from_str(&serde_json::to_string(&plan).unwrap()).unwrap();
         assert_eq!(run(&stored).trace_hash, execution.trace_hash);
     }
@@ -102,7 +102,8 @@ fn what_a_workload_states_is_kept() {
     assert_eq!(stated.len(), 8);
     for plan in stated {
         assert!(
-            plan.all_faults().all(|fault| fault.kind() == "pause") && plan.final_reads.len() == 2
+            plan.all_faults().all(|fault| fault.kind() == "pause")
+                && plan.load.final_reads.len() == 2
         );
         let names: BTreeSet<_> = plan.operations().map(|it| &*it.op.f).collect();
         assert_eq!(names, ["append", "get"].into());
@@ -118,11 +119,11 @@ fn a_drill_that_is_not_promised_needs_its_control() {
     let server = Workload { overtime, profile: Profile { spare: None, ..plain.profile }, ..plain };
     let is_drill = |act: &Act| matches!(act, Act::Drill { .. });
     let with_drill = |workload| {
-        plans(workload, 8).into_iter().find(|it| it.script.iter().any(|it| is_drill(&it.act)))
+        plans(workload, 8).into_iter().find(|it| it.script().iter().any(|it| is_drill(&it.act)))
     };
     let plan = with_drill(&server).unwrap();
     assert!(run(&plan).phases.drilled.is_some());
-    assert_eq!(run(&Plan { duration: Nanos::from_millis(1), ..plan }).phases.drilled, None);
+    assert_eq!(run(&plan.with_duration(Nanos::from_millis(1))).phases.drilled, None);
     let declined = Workload { drill: Some(false), ..server.clone() };
     assert!(with_drill(&declined).is_none());
 }
@@ -147,13 +148,13 @@ fn counterexample(family: Family) -> Plan {
 #[test]
 fn churn_shrinks_to_a_few_steps() {
     let found = counterexample(Family::Churn);
-    assert!(found.script.len() <= 6 && found.operations().count() <= 3, "{}", Size::of(&found));
+    assert!(found.script().len() <= 6 && found.operations().count() <= 3, "{}", Size::of(&found));
 }
 
 #[test]
 fn a_failure_shrinks_to_a_short_timetable() {
     let found = counterexample(Family::Deck);
-    assert!(found.script.is_empty() && Size::of(&found).is_readable(), "{}", Size::of(&found));
+    assert!(found.script().is_empty() && Size::of(&found).is_readable(), "{}", Size::of(&found));
 }
 
 #[test]

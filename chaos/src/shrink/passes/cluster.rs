@@ -11,9 +11,10 @@ use chaos_node::NodeId;
 pub(super) fn simplify(shrinker: &mut Shrinker<'_>) {
     shrinker.fixpoint(&fewer_nodes);
     shrinker.fixpoint(&|plan| {
-        let perfect = Plan { network: LinkParams::default(), ..plan.clone() };
-        let plainer = plainer(plan.network).into_iter();
-        let plainer = plainer.map(|network| Plan { network, ..plan.clone() });
+        let perfect = plan.clone().edited(|new| new.schedule.network = LinkParams::default());
+        let plainer = plainer(plan.schedule.network).into_iter();
+        let plainer =
+            plainer.map(|network| plan.clone().edited(|new| new.schedule.network = network));
         std::iter::once(perfect).chain(plainer).collect()
     });
 }
@@ -22,7 +23,7 @@ pub(super) fn simplify(shrinker: &mut Shrinker<'_>) {
 fn fewer_nodes(plan: &Plan) -> Vec<Plan> {
     // A script may need a node that it names.
     let named = |node: &NodeRef| matches!(node, NodeRef::Spec(NodeSpec::Node(_)));
-    if plan.script.iter().any(|step| step.act.references().any(named)) {
+    if plan.script().iter().any(|step| step.act.references().any(named)) {
         return Vec::new();
     }
     (1..plan.nodes).step_by(2).map(|nodes| of(plan, nodes)).collect()
@@ -32,16 +33,16 @@ fn fewer_nodes(plan: &Plan) -> Vec<Plan> {
 fn of(plan: &Plan, nodes: u16) -> Plan {
     let named = |node: NodeId| NodeId((node.0 - 1) % nodes + 1);
     let mut plan = Plan { nodes, ..plan.clone() };
-    for operation in plan.clients.iter_mut().flat_map(|client| &mut client.operations) {
+    for operation in plan.load.clients.iter_mut().flat_map(|client| &mut client.operations) {
         operation.first = operation.first.map(named);
     }
-    for fault in &mut plan.faults {
+    for fault in plan.faults_mut() {
         if let Some(NodeSpec::Node(node)) = fault.fault.victims_mut() {
             *node = named(*node);
         }
     }
-    plan.faults.retain(|fault| fault.fault.is_possible(nodes));
-    plan.drill.retain(|victim| victim.count(nodes) > 0);
-    plan.drill.truncate(usize::from(NodeSpec::Minority.count(nodes)));
-    plan
+    plan.retain_faults(|fault| fault.fault.is_possible(nodes));
+    let victims = plan.drill().iter().copied().filter(|victim| victim.count(nodes) > 0);
+    let victims = victims.take(NodeSpec::Minority.count(nodes).into()).collect();
+    plan.with_drill(victims)
 }

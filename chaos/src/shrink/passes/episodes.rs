@@ -16,7 +16,7 @@ const MOST_FAULTS: usize = 20;
 pub(super) fn remove(shrinker: &mut Shrinker<'_>) {
     while shrinker.plan.kind() == PlanKind::Generated {
         let timetable = shrinker.plan.as_executed(&shrinker.failed.execution);
-        let attempts = if timetable.faults.len() <= MOST_FAULTS { SCHEDULES } else { 0 };
+        let attempts = if timetable.faults().len() <= MOST_FAULTS { SCHEDULES } else { 0 };
         let plans = fewer(&shrinker.plan, &shrinker.failed);
         // After the first two, a candidate costs about as much as it can save.
         let (likely, rest) = plans.split_at(plans.len().min(2));
@@ -35,7 +35,7 @@ fn fewer(plan: &Plan, Failed { execution, evidence }: &Failed) -> Vec<Plan> {
     // With the times that this execution has measured, the episode that measures them can go too.
     let resolve =
         |step: &ScriptStep| ScriptStep::new(step.line, step.resolve(execution.faults.first()));
-    let script: Vec<_> = plan.script.iter().map(resolve).collect();
+    let script: Vec<_> = plan.script().iter().map(resolve).collect();
     let episodes = script.chunk_by(|_, next| !matches!(next.act, Act::Episode { .. }));
     let episodes: Vec<&[ScriptStep]> = episodes.take(begun.max(1)).collect();
     let last = |count: usize| episodes[episodes.len().saturating_sub(count)..].concat();
@@ -44,7 +44,7 @@ fn fewer(plan: &Plan, Failed { execution, evidence }: &Failed) -> Vec<Plan> {
     let alone = episodes.iter().rev().map(|steps| steps.to_vec());
     let scripts = [1, 2, episodes.len()].map(last).into_iter().chain(alone);
     for script in scripts.chain((0..episodes.len()).map(without)) {
-        let candidate = Plan { script, ..plan.clone() };
+        let candidate = plan.clone().with_script(script);
         if candidate.has_generated_steps() && candidate != *plan && !plans.contains(&candidate) {
             plans.push(candidate);
         }

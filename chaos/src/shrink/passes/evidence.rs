@@ -28,18 +28,19 @@ fn candidates(plan: &Plan, Failed { execution, evidence }: &Failed) -> Vec<Plan>
     });
     let start = related.partition_point(|it| it.operation.call.index < first.call.index);
     let with = |more: &dyn Fn(usize) -> bool| {
-        let mut clients = vec![ClientPlan { operations: Vec::new() }; plan.clients.len()];
+        let mut clients = vec![ClientPlan { operations: Vec::new() }; plan.load.clients.len()];
         for (_, it) in
             related.iter().enumerate().filter(|(at, it)| is_named(&it.operation) || more(*at))
         {
             clients[it.operation.call.process as usize].operations.push(it.planned.clone());
         }
-        Plan { clients, ..plan.clone() }
+        plan.clone().with_clients(clients)
     };
     // The evidence begins with a state, which the last acknowledged writes before it made.
     let wrote = |at: &usize| {
         let operation = related[*at].operation;
-        operation.ok().is_some() && (operation.call.f != plan.read || plan.reads_in_transactions())
+        operation.ok().is_some()
+            && (operation.call.f != plan.load.read || plan.reads_in_transactions())
     };
     let writes = |count| (0..start).rev().filter(wrote).take(count).collect::<Vec<_>>();
     let few = [0, 1, 4, 16].map(writes).map(|writes| with(&|at| writes.contains(&at)));

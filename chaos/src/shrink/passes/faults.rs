@@ -10,16 +10,16 @@ use chaos_property::Traced;
 
 /// Removes deaths from the drill, and faults.
 pub(super) fn remove(shrinker: &mut Shrinker<'_>) {
-    shrinker.thin(|plan| &mut plan.drill);
-    shrinker.thin(|plan| &mut plan.tour);
-    shrinker.thin(|plan| &mut plan.faults);
+    shrinker.thin(Plan::drill, Plan::with_drill);
+    shrinker.thin(Plan::tour, Plan::with_tour);
+    shrinker.thin(Plan::faults, Plan::with_faults);
 }
 
 /// Makes each fault milder and shorter, without an event to wait for.
 pub(super) fn simplify(shrinker: &mut Shrinker<'_>) {
-    for index in 0..shrinker.plan.faults.len() {
+    for index in 0..shrinker.plan.faults().len() {
         shrinker.fixpoint(&|plan| {
-            let milder = simpler(&plan.faults[index], plan.nodes).into_iter();
+            let milder = simpler(&plan.faults()[index], plan.nodes).into_iter();
             milder.map(|fault| with(plan, index, fault)).collect()
         });
     }
@@ -35,7 +35,7 @@ pub(super) fn spare_files(shrinker: &mut Shrinker<'_>) {
 
 /// The plan with one of its power cuts sparing more files, in each way.
 fn sparing_more(plan: &Plan) -> Vec<Plan> {
-    let cuts = plan.faults.iter().enumerate();
+    let cuts = plan.faults().iter().enumerate();
     let milder = cuts.filter_map(|(index, planned)| {
         let Fault::PowerCut(cut) = &planned.fault else { return None };
         Some(
@@ -44,11 +44,11 @@ fn sparing_more(plan: &Plan) -> Vec<Plan> {
         )
     });
     let mut plans: Vec<_> = milder.flatten().collect();
-    for (index, step) in plan.script.iter().enumerate() {
+    for (index, step) in plan.script().iter().enumerate() {
         let Act::Inject { fault: Fault::PowerCut(cut), .. } = &step.act else { continue };
         for milder in cut.sparing_more() {
             let mut plan = plan.clone();
-            if let Act::Inject { fault, .. } = &mut plan.script[index].act {
+            if let Act::Inject { fault, .. } = &mut plan.script_mut()[index].act {
                 *fault = milder;
             }
             plans.push(plan);
@@ -59,7 +59,7 @@ fn sparing_more(plan: &Plan) -> Vec<Plan> {
 
 fn with(plan: &Plan, index: usize, fault: PlannedFault) -> Plan {
     let mut plan = plan.clone();
-    plan.faults[index] = fault;
+    plan.faults_mut()[index] = fault;
     plan
 }
 

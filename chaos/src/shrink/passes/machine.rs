@@ -71,7 +71,7 @@ fn search_another_schedule(shrinker: &mut Shrinker<'_>, events: Events) {
     }
     let (plan, failed) = (shrinker.plan.clone(), shrinker.failed.clone());
     let candidate = |index| {
-        let other = reschedule(plan.clone(), Fork::Boot, reseeded(plan.seed, 2, index));
+        let other = reschedule(plan.clone(), Fork::Boot, reseeded(plan.id.seed, 2, index));
         let machine = Machine { narrowed: true, ..Machine::of(&other) };
         other.on(machine)
     };
@@ -94,7 +94,7 @@ fn make_ordinary(shrinker: &mut Shrinker<'_>) -> bool {
     let machine = Machine::of(&shrinker.plan).without(&Dimension::ALL);
     let ordinary = shrinker.plan.clone().on(Machine { events: None, ..machine });
     let with_seed =
-        |number| reschedule(ordinary.clone(), Fork::Start, reseeded(ordinary.seed, 1, number));
+        |number| reschedule(ordinary.clone(), Fork::Start, reseeded(ordinary.id.seed, 1, number));
     if shrinker.consider(1, 1, &|_| ordinary.clone()).is_some() {
         return true;
     }
@@ -114,7 +114,7 @@ fn single_dimension(shrinker: &mut Shrinker<'_>, attempts: usize) {
         if varied[kept] == Dimension::Clock {
             alone.start.local += Duration::from_secs(attempt as u64) / ATTEMPTS as u32;
         } else if attempt > 0 {
-            let seed = reseeded(plan.seed, 1, attempt);
+            let seed = reseeded(plan.id.seed, 1, attempt);
             (plan, alone.events) = (reschedule(plan, Fork::Start, seed), None);
         }
         plan.on(alone)
@@ -176,12 +176,12 @@ mod tests {
     }
 
     fn shrunk_then(fails: &Fails<'_>, then: impl FnOnce(&mut Shrinker<'_>)) -> Machine {
-        let whole = Plan { seed: 105, preemption: true, ..plan(1) };
+        let whole = plan(1).with_seed(105).edited(|new| new.exact.preemption = true);
         let whole = whole.clone().on(Machine::varied(&whole, Date::UNNAMED.next_noon()));
         assert!(fails(&whole, &ids(&whole)));
         let found = Stub::default().run(
             &whole,
-            &|plan| fails(plan, &ids(plan)).then_some(plan.duration),
+            &|plan| fails(plan, &ids(plan)).then_some(plan.schedule.duration),
             |shrinker| {
                 search(shrinker, |shrinker| ids(&shrinker.plan));
                 then(shrinker);
@@ -244,14 +244,14 @@ mod tests {
     #[test]
     fn a_dimension_that_only_this_seed_needs_is_removed() {
         let left = shrunk(&|plan, ids| {
-            Machine::of(plan).stall.is_some() && (ids.len() == 100 || plan.seed % 4 == 0)
+            Machine::of(plan).stall.is_some() && (ids.len() == 100 || plan.id.seed % 4 == 0)
         });
         assert!(left.stall.is_some() && left.without(&[Dimension::Stalls]).is_ordinary());
     }
 
     #[test]
     fn an_event_that_only_changes_random_numbers_is_no_cause() {
-        assert!(shrunk(&|plan, ids| (plan.seed + ids.len() as u64) % 3 == 1).is_ordinary());
+        assert!(shrunk(&|plan, ids| (plan.id.seed + ids.len() as u64) % 3 == 1).is_ordinary());
     }
 
     #[test]
@@ -259,7 +259,7 @@ mod tests {
         let rare_seed = std::sync::OnceLock::new();
         let left = shrunk(&|plan, _| {
             Machine::of(plan).stall.is_some()
-                || (plan.seed != 105 && plan.seed == *rare_seed.get_or_init(|| plan.seed))
+                || (plan.id.seed != 105 && plan.id.seed == *rare_seed.get_or_init(|| plan.id.seed))
         });
         assert!(rare_seed.get().is_some() && left.stall.is_some());
     }

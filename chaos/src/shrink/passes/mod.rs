@@ -73,7 +73,7 @@ pub(super) fn run(shrinker: &mut Shrinker<'_>, keeps_steps: bool) -> bool {
     // The size of a case says nothing about its files and its machine.
     shrinker.may_stop_early = false;
     shrinker.with_half(|shrinker| shrinker.pass("files", faults::spare_files));
-    if shrinker.is_exact() && shrinker.plan.machine.is_some() {
+    if shrinker.is_exact() && shrinker.plan.exact.machine.is_some() {
         shrinker.pass("machine", machine::simplify);
     }
     shrinker.may_stop_early = true;
@@ -120,14 +120,19 @@ fn run_once(shrinker: &mut Shrinker<'_>, passes: &[Pass]) -> bool {
         }
         shrinker.with_half(|shrinker| shrinker.pass(name, pass));
     }
-    Plan { seed: before.seed, boot: before.boot.clone(), ..shrinker.plan.clone() } != before
+    shrinker
+        .plan
+        .clone()
+        .with_seed(before.id.seed)
+        .edited(|new| new.exact.boot = before.exact.boot.clone())
+        != before
 }
 
 fn is_short(plan: &Plan) -> bool {
     match plan.kind() {
         PlanKind::Derived => true,
         PlanKind::Timetable => Size::of(plan).is_readable(),
-        PlanKind::Written => Size::of(plan).is_readable() && plan.script.len() <= script::SHORT,
+        PlanKind::Written => Size::of(plan).is_readable() && plan.script().len() <= script::SHORT,
         PlanKind::Generated => false,
     }
 }

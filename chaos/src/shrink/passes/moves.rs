@@ -4,8 +4,8 @@
 //! no sense, in which a fault never ends or a step waits for operations that nobody sends, and each costs a trial.
 
 use super::Shrinker;
+use crate::plan::PlanKind;
 use crate::plan::script::{Act, Condition, NodeRef, ScriptStep};
-use crate::plan::{Plan, PlanKind};
 use std::collections::BTreeSet;
 
 pub(super) fn remove(shrinker: &mut Shrinker<'_>) {
@@ -16,7 +16,7 @@ pub(super) fn remove(shrinker: &mut Shrinker<'_>) {
 }
 
 fn remove_moves(shrinker: &mut Shrinker<'_>) {
-    let script = shrinker.plan.script.clone();
+    let script = shrinker.plan.script().to_vec();
     let moves: Vec<_> = script.chunk_by(|_, next| !begins_move(&next.act)).collect();
     thin(shrinker, (0..moves.len()).collect(), &|kept| {
         let mut steps = Vec::new();
@@ -32,7 +32,7 @@ fn remove_moves(shrinker: &mut Shrinker<'_>) {
 
 /// Operations on one key are neighbours in the list, because a violation seldom involves two keys.
 fn remove_operations(shrinker: &mut Shrinker<'_>) {
-    let script = shrinker.plan.script.clone();
+    let script = shrinker.plan.script().to_vec();
     let mut places = Vec::new();
     for (number, step) in script.iter().enumerate() {
         if let Act::Load { operations, .. } = &step.act {
@@ -76,9 +76,8 @@ fn thin<T: Copy + Ord + Sync>(
     parts: Vec<T>,
     assemble: &Assemble<'_, T>,
 ) {
-    shrinker.thin_parts(parts, &|plan, kept| Plan {
-        script: without_idle_steps(assemble(&kept.into_iter().collect())),
-        ..plan.clone()
+    shrinker.thin_parts(parts, &|plan, kept| {
+        plan.clone().with_script(without_idle_steps(assemble(&kept.into_iter().collect())))
     });
 }
 

@@ -11,7 +11,7 @@ pub(super) fn remove(shrinker: &mut Shrinker<'_>) {
 }
 
 pub(super) fn unpad(shrinker: &mut Shrinker<'_>) {
-    shrinker.fixpoint(&|plan| vec![Plan { max_value_size: 0, ..plan.clone() }]);
+    shrinker.fixpoint(&|plan| vec![plan.clone().edited(|new| new.load.max_value_size = 0)]);
 }
 
 /// All operations with their clients, ordered by time.
@@ -19,17 +19,17 @@ fn flat(plan: &Plan) -> Vec<(usize, PlannedOperation)> {
     let of = |(client, plan): (usize, &ClientPlan)| {
         plan.operations.iter().map(move |operation| (client, operation.clone())).collect::<Vec<_>>()
     };
-    let mut all: Vec<_> = plan.clients.iter().enumerate().flat_map(of).collect();
+    let mut all: Vec<_> = plan.load.clients.iter().enumerate().flat_map(of).collect();
     all.sort_by_key(|(client, operation)| (operation.at, *client));
     all
 }
 
 fn with_only(plan: &Plan, operations: Vec<(usize, PlannedOperation)>) -> Plan {
-    let mut clients = vec![ClientPlan { operations: Vec::new() }; plan.clients.len()];
+    let mut clients = vec![ClientPlan { operations: Vec::new() }; plan.load.clients.len()];
     for (client, operation) in operations {
         clients[client].operations.push(operation);
     }
-    Plan { clients, ..plan.clone() }
+    plan.clone().with_clients(clients)
 }
 
 /// Removes clients and keys, the choice of the first node, and the repetitions of the baseline.
@@ -49,13 +49,13 @@ fn no_streak(plan: &Plan) -> Vec<Plan> {
 
 /// Removes the final reads of all keys that no operation names, at once: there may be thousands.
 pub(in crate::shrink) fn without_unused_keys(plan: &Plan) -> Plan {
-    let mut named: BTreeSet<&Value> = plan.final_reads.first().into_iter().collect();
+    let mut named: BTreeSet<&Value> = plan.load.final_reads.first().into_iter().collect();
     for PlannedOperation { op, .. } in plan.operations() {
         named.insert(&op.key);
         add_parts(&op.value, &mut named);
     }
     let mut less = plan.clone();
-    less.final_reads.retain(|key| named.contains(key));
+    less.load.final_reads.retain(|key| named.contains(key));
     // Submitted operations are not among the named ones.
     less.baseline.keys.retain(|key| named.contains(key) || plan.submitted() > 0);
     less
@@ -71,27 +71,27 @@ fn add_parts<'a>(value: &'a Value, all: &mut BTreeSet<&'a Value>) {
 
 fn no_idle_clients(plan: &Plan) -> Vec<Plan> {
     let mut less = plan.clone();
-    less.clients.retain(|client| !client.operations.is_empty());
+    less.load.clients.retain(|client| !client.operations.is_empty());
     vec![less]
 }
 
 /// One client takes over the operations of all, or of one other client.
 fn merged(plan: &Plan) -> Vec<Plan> {
-    let count = plan.clients.len();
-    let is_busy = |client: usize| !plan.clients[client].operations.is_empty();
+    let count = plan.load.clients.len();
+    let is_busy = |client: usize| !plan.load.clients[client].operations.is_empty();
     let pairs = (0..count).flat_map(|one| (one + 1..count).map(move |other| (one, other)));
     let pairs = pairs.filter(|(one, other)| is_busy(*one) && is_busy(*other));
     let all = (count > 2).then(|| {
         let operations = flat(plan).into_iter().map(|(_, operation)| operation).collect();
-        Plan { clients: vec![ClientPlan { operations }], ..plan.clone() }
+        plan.clone().with_clients(vec![ClientPlan { operations }])
     });
     all.into_iter().chain(pairs.map(|(one, other)| merge(plan, one, other))).collect()
 }
 
 fn merge(plan: &Plan, one: usize, other: usize) -> Plan {
     let mut plan = plan.clone();
-    let more = plan.clients.remove(other).operations;
-    let operations = &mut plan.clients[one].operations;
+    let more = plan.load.clients.remove(other).operations;
+    let operations = &mut plan.load.clients[one].operations;
     operations.extend(more);
     operations.sort_by_key(|operation| operation.at);
     plan
@@ -100,21 +100,21 @@ fn merge(plan: &Plan, one: usize, other: usize) -> Plan {
 /// Removes final reads, or moves all operations to one key.
 fn fewer_keys(plan: &Plan) -> Vec<Plan> {
     let used = |plan: &Plan| -> BTreeSet<Value> {
-        let operations = plan.clients.iter().flat_map(|client| &client.operations);
+        let operations = plan.load.clients.iter().flat_map(|client| &client.operations);
         operations.map(|operation| operation.op.key.clone()).collect()
     };
     let mut plans = Vec::new();
     // The first key stays: reading it shows whether the cluster serves.
-    for place in 0..plan.final_reads.len().saturating_sub(1) {
+    for place in 0..plan.load.final_reads.len().saturating_sub(1) {
         let mut less = plan.clone();
-        less.final_reads.remove(place + 1);
+        less.load.final_reads.remove(place + 1);
         plans.push(less);
     }
     let keys: Vec<Value> = used(plan).into_iter().collect();
     if keys.len() > 1 {
         plans.extend(keys.iter().map(|key| on(plan, key)));
     }
-    if let (Some(first), [only]) = (plan.final_reads.first(), &keys[..])
+    if let (Some(first), [only]) = (plan.load.final_reads.first(), &keys[..])
         && first != only
     {
         plans.push(on(plan, first));
@@ -124,7 +124,7 @@ fn fewer_keys(plan: &Plan) -> Vec<Plan> {
 
 fn on(plan: &Plan, key: &Value) -> Plan {
     let mut plan = plan.clone();
-    for operation in plan.clients.iter_mut().flat_map(|client| &mut client.operations) {
+    for operation in plan.load.clients.iter_mut().flat_map(|client| &mut client.operations) {
         operation.op.key = key.clone();
     }
     plan
@@ -134,7 +134,7 @@ fn on(plan: &Plan, key: &Value) -> Plan {
 fn no_first(plan: &Plan) -> Vec<Plan> {
     let cleared = |only: Option<(usize, usize)>| {
         let mut plan = plan.clone();
-        for (client, operations) in plan.clients.iter_mut().enumerate() {
+        for (client, operations) in plan.load.clients.iter_mut().enumerate() {
             for (place, operation) in operations.operations.iter_mut().enumerate() {
                 if only.is_none_or(|only| only == (client, place)) {
                     operation.first = None;
@@ -143,7 +143,7 @@ fn no_first(plan: &Plan) -> Vec<Plan> {
         }
         plan
     };
-    let places = plan.clients.iter().enumerate().flat_map(|(client, operations)| {
+    let places = plan.load.clients.iter().enumerate().flat_map(|(client, operations)| {
         let named = |(place, operation): (usize, &PlannedOperation)| {
             operation.first.map(|_| Some((client, place)))
         };

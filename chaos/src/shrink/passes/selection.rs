@@ -36,6 +36,6 @@ pub(super) fn only_failing_test(shrinker: &mut Shrinker<'_>) {
     let schedules = (1 + SCHEDULES_PER_TEST * (tests.len() - 1)).min(MAX_SCHEDULES);
     shrinker.consider(schedules, 1, &|index| match index {
         0 => plan.clone(),
-        _ => reschedule(plan.clone(), Fork::Boot, reseeded(plan.seed, 0, index)),
+        _ => reschedule(plan.clone(), Fork::Boot, reseeded(plan.id.seed, 0, index)),
     });
 }

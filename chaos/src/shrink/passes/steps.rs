@@ -15,7 +15,7 @@ use crate::plan::script::Act;
 pub(super) fn remove(shrinker: &mut Shrinker<'_>) {
     if shrinker.plan.is_derived_script() {
         shrinker.fixpoint(&fewer_rounds);
-        let (script, length) = (shrinker.plan.script.clone(), shrinker.plan.round().len());
+        let (script, length) = (shrinker.plan.script().to_vec(), shrinker.plan.round().len());
         // A step of a loop goes from all rounds. An end goes only with its fault, or later rounds would test nothing.
         let stays =
             |index: &usize| length < script.len() && matches!(script[*index].act, Act::End { .. });
@@ -26,18 +26,17 @@ pub(super) fn remove(shrinker: &mut Shrinker<'_>) {
             let steps = script
                 .chunks(length)
                 .flat_map(|round| kept.iter().map(|index| round[*index].clone()));
-            Plan { script: without_idle_steps(steps.collect()), ..plan.clone() }
+            plan.clone().with_script(without_idle_steps(steps.collect()))
         });
     } else {
-        shrinker.thin(|plan| &mut plan.script);
+        shrinker.thin(Plan::script, Plan::with_script);
     }
 }
 
 fn fewer_rounds(plan: &Plan) -> Vec<Plan> {
     let Some(rounds) = plan.rounds() else { return Vec::new() };
-    let first = |rounds: usize| Plan {
-        script: plan.script[..rounds * plan.round().len()].to_vec(),
-        ..plan.clone()
+    let first = |rounds: usize| {
+        plan.clone().with_script(plan.script()[..rounds * plan.round().len()].to_vec())
     };
     vec![first(1), first(MIN_REPETITIONS.max(rounds / 2))]
 }
@@ -45,11 +44,11 @@ fn fewer_rounds(plan: &Plan) -> Vec<Plan> {
 /// Removes steps at the end.
 pub(super) fn end(shrinker: &mut Shrinker<'_>) {
     shrinker.fixpoint(&|plan| {
-        let steps = plan.script.len();
+        let steps = plan.script().len();
         let lengths = [steps / 2, steps * 3 / 4, steps * 7 / 8, steps.saturating_sub(1)];
         let ended = |length: usize| {
-            let script = plan.script[..length].to_vec();
-            Plan { script, ..plan.clone() }
+            let script = plan.script()[..length].to_vec();
+            plan.clone().with_script(script)
         };
         lengths.into_iter().filter(|length| (1..steps).contains(length)).map(ended).collect()
     });
@@ -61,7 +60,7 @@ pub(super) fn simplify(shrinker: &mut Shrinker<'_>) {
         let round = plan.round();
         let simpler = |(index, act): (usize, Option<Act>)| {
             let (act, mut plan) = (act?, plan.clone());
-            for steps in plan.script.chunks_mut(round.len()) {
+            for steps in plan.script_mut().chunks_mut(round.len()) {
                 steps[index].act = act.clone();
             }
             Some(plan)

@@ -21,7 +21,7 @@ const HALVINGS: u32 = 7;
 /// A part begins with an empty cluster, so much is different, and it may need another seed to fail. But
 /// many short parts take no longer than the whole run.
 pub(super) fn focus(shrinker: &mut Shrinker<'_>) {
-    if shrinker.oracle.world.kind().is_quick() && shrinker.plan.script.is_empty() {
+    if shrinker.oracle.world.kind().is_quick() && shrinker.plan.script().is_empty() {
         while focused(shrinker) {}
     } else {
         end(shrinker);
@@ -31,8 +31,8 @@ pub(super) fn focus(shrinker: &mut Shrinker<'_>) {
 /// Ends the run when the violation was visible. Returns the plan that ends then, which may not fail any more.
 fn end(shrinker: &mut Shrinker<'_>) -> Plan {
     let (plan, end) = (shrinker.plan.clone(), shrinker.failed.seen(&shrinker.plan) + SHORT);
-    let whole = until(&plan, end.min(plan.duration));
-    if whole != plan && end < plan.duration && !plan.is_derived_script() {
+    let whole = until(&plan, end.min(plan.schedule.duration));
+    if whole != plan && end < plan.schedule.duration && !plan.is_derived_script() {
         shrinker.consider(1, 1, &|_| whole.clone());
     }
     whole
@@ -40,24 +40,24 @@ fn end(shrinker: &mut Shrinker<'_>) -> Plan {
 
 fn focused(shrinker: &mut Shrinker<'_>) -> bool {
     let whole = end(shrinker);
-    let spans = (1..=HALVINGS).rev().map(|halvings| whole.duration / 2_u64.pow(halvings));
+    let spans = (1..=HALVINGS).rev().map(|halvings| whole.schedule.duration / 2_u64.pow(halvings));
     let mut spans = spans.filter(|span| *span >= SHORT);
     spans.any(|span| {
-        let part = since(&whole, whole.duration - span);
-        let seeds = (whole.duration + AROUND).0 / (span + AROUND).0;
+        let part = since(&whole, whole.schedule.duration - span);
+        let seeds = (whole.schedule.duration + AROUND).0 / (span + AROUND).0;
         shrinker.consider(1, seeds as usize, &|_| part.clone()).is_some()
     })
 }
 
 /// The plan without everything that ends at this time or earlier. What is left begins so much earlier.
 fn since(plan: &Plan, from: Nanos) -> Plan {
-    let mut plan = Plan { duration: plan.duration - from, ..plan.clone() };
-    for client in &mut plan.clients {
+    let mut plan = plan.clone().with_duration(plan.schedule.duration - from);
+    for client in &mut plan.load.clients {
         client.operations.retain(|operation| operation.at >= from);
         client.operations.iter_mut().for_each(|operation| operation.at = operation.at - from);
     }
-    plan.faults.retain(|fault| fault.at + fault.lasts > from);
-    for fault in &mut plan.faults {
+    plan.retain_faults(|fault| fault.at + fault.lasts > from);
+    for fault in plan.faults_mut() {
         fault.lasts = (fault.at + fault.lasts).saturating_sub(fault.at.max(from));
         fault.at = fault.at.saturating_sub(from);
     }
@@ -71,8 +71,9 @@ fn shorten(shrinker: &mut Shrinker<'_>) {
         return;
     }
     shrinker.fixpoint(&|plan| {
-        let lengths = SIXTEENTHS.iter().map(|part| plan.duration * *part / 16);
-        let lengths = lengths.filter(|length| *length >= SHORT && plan.duration - *length >= SHORT);
+        let lengths = SIXTEENTHS.iter().map(|part| plan.schedule.duration * *part / 16);
+        let lengths =
+            lengths.filter(|length| *length >= SHORT && plan.schedule.duration - *length >= SHORT);
         lengths.map(|length| until(plan, length)).collect()
     });
 }
@@ -100,21 +101,21 @@ pub(super) fn compact(shrinker: &mut Shrinker<'_>) {
 
 /// When operations and faults begin.
 fn moments(plan: &Plan) -> BTreeSet<Nanos> {
-    let operations = plan.clients.iter().flat_map(|client| &client.operations);
+    let operations = plan.load.clients.iter().flat_map(|client| &client.operations);
     let operations = operations.map(|operation| operation.at);
-    operations.chain(plan.faults.iter().map(|fault| fault.at)).collect()
+    operations.chain(plan.faults().iter().map(|fault| fault.at)).collect()
 }
 
 /// Moves everything that begins at `from` or later.
 fn earlier(plan: &Plan, from: Nanos, less: Nanos) -> Plan {
     let moved = |at: Nanos| if at >= from { at - less } else { at };
     let mut plan = plan.clone();
-    for operation in plan.clients.iter_mut().flat_map(|client| &mut client.operations) {
+    for operation in plan.load.clients.iter_mut().flat_map(|client| &mut client.operations) {
         operation.at = moved(operation.at);
     }
-    for fault in &mut plan.faults {
+    for fault in plan.faults_mut() {
         fault.at = moved(fault.at);
     }
-    plan.faults.sort_by_key(|fault| (fault.at, fault.draw));
-    until(&plan, plan.duration - less)
+    plan.faults_mut().sort_by_key(|fault| (fault.at, fault.draw));
+    until(&plan, plan.schedule.duration - less)
 }

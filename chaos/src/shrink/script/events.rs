@@ -116,7 +116,7 @@ impl Events {
     /// A write that can be repeated. If possible, it is a plain one and spares this key.
     pub(super) fn write_beside(&self, plan: &Plan, key: Option<&Value>) -> Option<&Request> {
         self.acknowledged_writes().min_by_key(|write| {
-            (Some(&write.op.f) != plan.write.as_ref(), Some(&write.op.key) == key)
+            (Some(&write.op.f) != plan.load.write.as_ref(), Some(&write.op.key) == key)
         })
     }
 
@@ -145,7 +145,7 @@ impl Events {
         let records = before_drill(execution).iter().filter(|record| !record.victims.is_empty());
         for (place, record) in records.enumerate() {
             let index = if plan.has_generated_steps() { place } else { record.index };
-            let Some((planned, from)) = timetable.faults.get(index).zip(record.applied) else {
+            let Some((planned, from)) = timetable.faults().get(index).zip(record.applied) else {
                 continue;
             };
             let is_void = record.ended == Some(from) && !planned.fault.kills();
@@ -195,7 +195,7 @@ fn ended(operation: &Operation<'_>) -> Nanos {
 }
 
 fn is_read(plan: &Plan, operation: &Operation<'_>) -> bool {
-    operation.call.f == plan.read && !plan.reads_in_transactions()
+    operation.call.f == plan.load.read && !plan.reads_in_transactions()
 }
 
 fn requests(timetable: &Plan, failed: &Failed, timeline: &Timeline<'_>) -> Vec<Request> {

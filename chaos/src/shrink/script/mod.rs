@@ -49,10 +49,10 @@ pub(super) fn derive(shrinker: &mut Shrinker<'_>) {
     let run = shrinker.plan.clone();
     if shrinker.is_exact()
         && matches!(run.kind(), PlanKind::Timetable | PlanKind::Generated)
-        && run.template.is_none()
+        && run.load.template.is_none()
         && !run.has_startup_faults()
         // The `steps` of a workload always follow a write.
-        && !run.baseline.starts_empty
+        && !run.schedule.start.is_empty
     {
         let (mut failed, targets) = (shrinker.failed.clone(), shrinker.oracle.targets);
         let source = |failed: &Failed| Source {
@@ -134,11 +134,9 @@ impl Source<'_> {
         if !slice.bursts.is_empty() {
             acts = plans::with_new_values(&self.run, self.targets, acts).unwrap_or_default();
         }
-        Plan {
-            seed: best.seed,
-            boot: best.boot.clone(),
-            ..plans::with_steps(&self.run, &self.events, &acts)
-        }
+        plans::with_steps(&self.run, &self.events, &acts)
+            .with_seed(best.id.seed)
+            .edited(|new| new.exact.boot = best.exact.boot.clone())
     }
 
     fn consider(
@@ -190,7 +188,7 @@ impl Source<'_> {
             *best = with_faults(needed);
         }
         self.thin(shrinker, best, |slice| &mut slice.bursts);
-        if shrinker.plan.script.len() > SHORT || best.requests != *core {
+        if shrinker.plan.script().len() > SHORT || best.requests != *core {
             self.thin(shrinker, best, |slice| &mut slice.requests);
         }
     }
@@ -207,10 +205,10 @@ impl Source<'_> {
     }
 
     fn remove_waits(&self, shrinker: &mut Shrinker<'_>, best: &mut Slice) {
-        if shrinker.plan.script.len() > SHORT && best.pace.is_timed() {
+        if shrinker.plan.script().len() > SHORT && best.pace.is_timed() {
             self.edit(shrinker, best, |slice| slice.pace = Pace::Prompt);
         }
-        let script = shrinker.plan.script.clone();
+        let script = shrinker.plan.script().to_vec();
         if script.len() > SHORT {
             // Without a last wait, the final reads cannot tell a lost write from a late one.
             let is_wait = |index: &usize| {
@@ -219,7 +217,7 @@ impl Source<'_> {
             shrinker.thin_parts((0..script.len()).filter(is_wait).collect(), &|plan, kept| {
                 let steps =
                     (0..script.len()).filter(|index| !is_wait(index) || kept.contains(index));
-                Plan { script: steps.map(|index| script[index].clone()).collect(), ..plan.clone() }
+                plan.clone().with_script(steps.map(|index| script[index].clone()).collect())
             });
         }
     }
@@ -231,7 +229,7 @@ fn without_kills(plan: &Plan) -> Vec<Plan> {
     if plan.all_faults().all(|fault| *fault != isolation) {
         return Vec::new();
     }
-    for step in &mut plan.script {
+    for step in plan.script_mut() {
         if let Act::Inject { fault: fault @ Fault::Kill(_), on: Some(_), .. } = &mut step.act {
             *fault = isolation.clone();
         }

@@ -12,31 +12,32 @@ use chaos_node::{Nanos, Rng, Value, Values};
 pub(super) fn with_steps(failed: &Plan, events: &Events, acts: &[Act]) -> Plan {
     let longest = |act: &Act| match *act {
         Act::Wait { time } | Act::Await { within: time, .. } => time,
-        Act::Send { within, .. } => within + failed.timeouts.operation + failed.recovery,
+        Act::Send { within, .. } => {
+            within + failed.load.policy.timeouts.operation + failed.oracle.recovery
+        }
         _ => Nanos::from_millis(1),
     };
-    let mut plan = Plan {
-        script: acts.iter().map(|act| ScriptStep::new(0, act.clone())).collect(),
-        duration: MAX_DURATION.min(acts.iter().map(longest).sum::<Nanos>() * 2),
-        clients: Vec::new(),
-        faults: Vec::new(),
-        drill: Vec::new(),
-        tour: Vec::new(),
-        noise: Vec::new(),
-        ..failed.clone()
-    };
+    let mut plan = failed
+        .clone()
+        .with_script(acts.iter().map(|act| ScriptStep::new(0, act.clone())).collect())
+        .with_duration(MAX_DURATION.min(acts.iter().map(longest).sum::<Nanos>() * 2))
+        .with_clients(Vec::new())
+        .with_faults(Vec::new())
+        .with_drill(Vec::new())
+        .with_tour(Vec::new())
+        .edited(|new| new.exact.noise = Vec::new());
     plan.add_senders();
     if !plan.baseline.operations.is_empty() {
         let written = plan.operations().count() as u64 * VALUES_PER_OPERATION;
         plan.baseline.values_above = plan.baseline.values_above.max(written);
     }
-    plan.baseline.operations.retain(|f| *f == plan.read || !events.replaces_baseline());
-    if let Some(machine) = &mut plan.machine {
+    plan.baseline.operations.retain(|f| *f == plan.load.read || !events.replaces_baseline());
+    if let Some(machine) = &mut plan.exact.machine {
         let ordinary = machine.without(&Dimension::ALL);
         **machine = Machine { events: None, loops: None, minimal: false, ..ordinary };
     }
     // Balances add up only over all accounts.
-    if plan.checks.contains(&Property::TRANSFERS) {
+    if plan.oracle.checks.contains(&Property::TRANSFERS) {
         return plan;
     }
     without_unused_keys(&plan)
@@ -49,9 +50,9 @@ pub(super) fn with_new_values(
     mut acts: Vec<Act>,
 ) -> Option<Vec<Act>> {
     let api = targets.of(&failed.target).ok()?.profile();
-    let keys = failed.baseline.timed_keys.unwrap_or(failed.final_reads.len());
+    let keys = failed.load.timed_keys.unwrap_or(failed.load.final_reads.len());
     let values = &mut Values::new(failed.nodes, keys.try_into().ok()?);
-    let rng = &mut Rng::stream(failed.seed, "loop");
+    let rng = &mut Rng::stream(failed.id.seed, "loop");
     for act in &mut acts {
         if let Act::Send { operation, .. } = act
             && operation.op.value != Value::Nil

@@ -83,7 +83,7 @@ fn the_printed_steps_fail_in_a_workload_until_the_bug_is_fixed() {
     );
     for script in timetables.iter().chain(&generated) {
         let steps = steps_of(script).join("\n");
-        assert!(script.script.len() <= 10, "{steps}");
+        assert!(script.script().len() <= 10, "{steps}");
         assert!(runs_with(Status::Invalid, mutant, &steps) >= 10, "{steps}");
         assert_eq!(runs_with(Status::Valid, "", &steps), 20, "{steps}");
     }
@@ -153,7 +153,7 @@ fn a_backlog_is_one_step_and_stays_only_if_the_bug_needs_it() {
         assert_eq!(steps.matches("repeat: {").count(), bursts, "{steps}");
         assert!((threshold + 1..=threshold * 2 + 10).contains(&size.operations), "{steps}");
         assert!(size.steps == steps.matches(" - ").count() && size.steps <= 30, "{steps}");
-        assert_eq!(draw::plan(&workload("", &steps), 1).script.len(), plan.script.len());
+        assert_eq!(draw::plan(&workload("", &steps), 1).script().len(), plan.script().len());
         assert!(runs_with(Status::Invalid, mutant, &steps) >= 5, "{steps}");
         assert_eq!(runs_with(Status::Valid, "", &steps), 20, "{steps}");
     }
@@ -179,7 +179,7 @@ fn a_send_outlasts_an_election_unless_it_names_its_node() {
   - send: { op: get, key: k7 }
   - repeat: { times: 3, steps: [send: { op: put }] }";
     let plan = draw::plan(&workload("", steps), 1);
-    assert!(plan.final_reads.contains(&"k7".into()));
+    assert!(plan.load.final_reads.contains(&"k7".into()));
     let values: Vec<_> =
         plan.operations().filter_map(|planned| planned.op.value.as_text()).collect();
     assert_eq!(std::collections::BTreeSet::from_iter(&values).len(), values.len());
@@ -205,7 +205,10 @@ fn a_script_whose_operation_nobody_serves_is_unknown() {
         let plan = draw::plan(&load("w.yaml", &text, &crate::test_targets()).unwrap(), 1);
         let outcomes = check(&plan, &execute(&plan, &crate::test_targets()), &Budget::default());
         assert_eq!(Status::of(&outcomes), status, "{keys}");
-        assert_eq!(crate::experiment::vary::until(&plan, Nanos(1)).duration, plan.duration);
+        assert_eq!(
+            crate::experiment::vary::until(&plan, Nanos(1)).schedule.duration,
+            plan.schedule.duration
+        );
     }
 }
 
@@ -221,9 +224,9 @@ fn a_loop_ends_at_an_outage_only_if_no_fault_explains_it() {
     {
         let keys = format!("duration: 5m\nsteps: [repeat: {{ times: 20, steps: [{round}] }}]");
         let mut plan = draw::plan(&workload("", &keys), 1);
-        let round = plan.script[..3].iter().map(|step| ScriptStep::new(0, step.act.clone()));
-        plan.script = round.cycle().take(60).collect();
-        plan.timeouts.operation = Nanos::from_millis(10);
+        let round = plan.script()[..3].iter().map(|step| ScriptStep::new(0, step.act.clone()));
+        plan.set_script(round.cycle().take(60).collect());
+        plan.load.policy.timeouts.operation = Nanos::from_millis(10);
         let faults = &execute(&plan, &crate::test_targets()).faults;
         assert_eq!(faults.iter().map(|fault| fault.victims.len()).sum::<usize>(), 3 * kills);
     }
@@ -292,7 +295,7 @@ fn a_watch_is_written_as_it_is_read_and_needs_its_fault() {
     let written = workload("", &lines.join("\n"));
     assert!(written.needs_exact());
     let mut plan = draw::plan(&written, 1);
-    for step in &mut plan.script {
+    for step in plan.script_mut() {
         step.line = 0;
     }
     assert_eq!(steps_of(&plan), lines);

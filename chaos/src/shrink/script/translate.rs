@@ -232,11 +232,7 @@ impl<'a> Translator<'a> {
     /// Whether another boot may give its part to another node.
     fn is_replica(&self, node: NodeId) -> bool {
         self.events.elections.first().is_some_and(|first| {
-            self.plan
-                .target
-                .server
-                .as_ref()
-                .is_none_or(|server| server.have_same_role(first.node, node))
+            self.plan.target.server().is_none_or(|server| server.have_same_role(first.node, node))
         })
     }
 

@@ -62,7 +62,7 @@ impl Stub {
     }
 
     fn shrink(&self, plan: &Plan, fails: impl Fn(&Plan) -> bool + Sync) -> Shrunk {
-        self.run(plan, &|plan| fails(plan).then_some(plan.duration), |shrinker| {
+        self.run(plan, &|plan| fails(plan).then_some(plan.schedule.duration), |shrinker| {
             passes::run(shrinker, false)
         })
     }
@@ -104,12 +104,12 @@ fn shrunk(plan: &Plan, fails: impl Fn(&Plan) -> bool + Sync) -> Shrunk {
 }
 
 fn values(plan: &Plan) -> BTreeSet<String> {
-    let operations = plan.clients.iter().flat_map(|client| &client.operations);
+    let operations = plan.load.clients.iter().flat_map(|client| &client.operations);
     operations.map(|operation| operation.op.value.to_string()).collect()
 }
 
 fn count(plan: &Plan, kind: &str) -> usize {
-    plan.faults.iter().filter(|fault| fault.fault.kind() == kind).count()
+    plan.faults().iter().filter(|fault| fault.fault.kind() == kind).count()
 }
 
 proptest! {
@@ -128,8 +128,8 @@ proptest! {
         prop_assert!(minimal && fails(&least));
         let size = Size::of(&least);
         prop_assert_eq!((size.operations, size.faults), (needed.len(), 2));
-        prop_assert_eq!((size.clients, least.final_reads.len()), (1, 1));
-        prop_assert!(size.duration <= plan.duration);
+        prop_assert_eq!((size.clients, least.load.final_reads.len()), (1, 1));
+        prop_assert!(size.duration <= plan.schedule.duration);
     }
 
     #[test]
@@ -137,7 +137,7 @@ proptest! {
         let whole = plan(seed);
         // Whether a plan fails depends on everything in it, even the seed.
         let fails = |plan: &Plan| {
-            let weight = plan.seed + plan.faults.iter().map(|fault| fault.draw % 97).sum::<u64>()
+            let weight = plan.id.seed + plan.faults().iter().map(|fault| fault.draw % 97).sum::<u64>()
                 + values(plan).len() as u64;
             plan == &whole || (weight.is_multiple_of(5) && count(plan, "pause") > 0)
         };
@@ -147,9 +147,10 @@ proptest! {
             prop_assert_eq!((&parallel.plan, &parallel.passes), (&alone.plan, &alone.passes));
         }
         prop_assert!(fails(&alone.plan) && alone.minimal);
-        for fault in 0..alone.plan.faults.len() {
-            let mut less = alone.plan.clone();
-            less.faults.remove(fault);
+        for fault in 0..alone.plan.faults().len() {
+            let mut faults = alone.plan.faults().to_vec();
+faults.remove(fault);
+let less = alone.plan.clone().with_faults(faults);
             prop_assert!(!fails(&less));
         }
     }
@@ -158,9 +159,9 @@ proptest! {
 #[test]
 fn other_seeds_are_tried_if_a_race_is_lost() {
     let plan = plan(1);
-    let lucky = |plan: &Plan| plan.seed.is_multiple_of(7) || plan.faults.len() > 3;
+    let lucky = |plan: &Plan| plan.id.seed.is_multiple_of(7) || plan.faults().len() > 3;
     let least = shrunk(&plan, lucky).plan;
-    assert_eq!(least.faults.len(), 0, "one seed in seven fails without any fault");
+    assert_eq!(least.faults().len(), 0, "one seed in seven fails without any fault");
 }
 
 #[test]
@@ -169,7 +170,7 @@ fn faults_become_milder_and_nodes_fewer() {
     let fails = |plan: &Plan| count(plan, "links") > 0 && plan.nodes >= 3;
     let least = shrunk(&plan, fails).plan;
     assert_eq!(least.nodes, 3);
-    let Fault::Links(Links { params, .. }) = &least.faults[0].fault else { panic!("{least:?}") };
+    let Fault::Links(Links { params, .. }) = &least.faults()[0].fault else { panic!("{least:?}") };
     assert_eq!(params.to_string(), "perfect");
 }
 
@@ -184,7 +185,7 @@ fn script() -> Plan {
 
 fn cuts(plan: &Plan) -> bool {
     plan.check(&crate::test_targets()).expect("every candidate can be executed");
-    let is = |wanted: fn(&Act) -> bool| plan.script.iter().position(|step| wanted(&step.act));
+    let is = |wanted: fn(&Act) -> bool| plan.script().iter().position(|step| wanted(&step.act));
     let kill = is(|act| matches!(act, Act::Kill { .. }));
     let cut = is(|act| matches!(act, Act::Cut { .. }));
     kill.is_some() && kill < cut
@@ -193,15 +194,15 @@ fn cuts(plan: &Plan) -> bool {
 #[test]
 fn unneeded_steps_are_removed() {
     let least = shrunk(&script(), cuts).plan;
-    assert_eq!(least.script.len(), 2, "{:?}", least.script);
+    assert_eq!(least.script().len(), 2, "{:?}", least.script());
     assert_eq!(least.nodes, 3, "the script names n2");
 }
 
 #[test]
 fn a_violated_script_keeps_its_steps_up_to_the_failure() {
-    let fails = |plan: &Plan| cuts(plan).then_some(plan.duration);
+    let fails = |plan: &Plan| cuts(plan).then_some(plan.schedule.duration);
     let least = Stub::default().run(&script(), &fails, |shrinker| passes::run(shrinker, true)).plan;
-    assert_eq!(least.script, script().script[..6]);
+    assert_eq!(least.script(), &script().script()[..6]);
 }
 
 #[test]
@@ -218,13 +219,13 @@ fn no_pass_exceeds_the_trials_or_repeats_a_plan_that_passed() {
         });
         assert_eq!(found.passes.trials(), executed.into_inner() - 1);
         assert!(!found.minimal && found.passes.trials() <= trials);
-        assert_eq!(found.plan.faults.len() == 1, trials >= 30);
+        assert_eq!(found.plan.faults().len() == 1, trials >= 30);
     }
 }
 
 fn derived(acts: &[Act]) -> Plan {
     let script = acts.iter().map(|act| ScriptStep::new(0, act.clone())).collect();
-    Plan { script, faults: Vec::new(), clients: Vec::new(), ..plan(1) }
+    plan(1).with_script(script).with_faults(Vec::new()).with_clients(Vec::new())
 }
 
 #[test]
@@ -232,7 +233,7 @@ fn a_script_replaces_another_if_it_fails_more_often_or_is_shorter_and_fails_as_o
     let waits = |count| derived(&vec![Act::Wait { time: Nanos(1) }; count]);
     // Scripts of odd length fail only in their own schedule.
     let fails = |plan: &Plan| {
-        (plan.script.len().is_multiple_of(2) || plan.seed == 1).then_some(Nanos::ZERO)
+        (plan.script().len().is_multiple_of(2) || plan.id.seed == 1).then_some(Nanos::ZERO)
     };
     Stub { kind: WorldKind::Exact, ..Stub::default() }.run(&waits(5), &fails, |shrinker| {
         for (steps, is_accepted) in
@@ -256,7 +257,7 @@ fn a_loop_loses_rounds_and_steps_but_not_the_end_of_a_fault() {
     let found = Stub { trials: 200, ..Stub::default() }
         .shrink(&whole, |plan| plan.all_faults().count() >= 25)
         .plan;
-    assert_eq!(found.round(), [whole.script[0].clone(), whole.script[2].clone()]);
+    assert_eq!(found.round(), [whole.script()[0].clone(), whole.script()[2].clone()]);
     assert_eq!(found.rounds(), Some(25));
 }
 
@@ -264,9 +265,9 @@ fn a_loop_loses_rounds_and_steps_but_not_the_end_of_a_fault() {
 fn a_long_run_is_first_cut_to_a_short_part_that_ends_with_the_violation() {
     let text = "target: raft\nduration: 20s\nrate: 200/s\nswarm: false";
     let plan = draw::plan(&load("w.yaml", text, &crate::test_targets()).unwrap(), 1);
-    let operations = plan.clients.iter().flat_map(|client| &client.operations);
-    let puts =
-        operations.filter(|operation| operation.at < plan.duration / 2 && operation.op.f == "put");
+    let operations = plan.load.clients.iter().flat_map(|client| &client.operations);
+    let puts = operations
+        .filter(|operation| operation.at < plan.schedule.duration / 2 && operation.op.f == "put");
     let last = puts.max_by_key(|operation| operation.at).unwrap();
     let fails = |plan: &Plan| Some(plan.operations().find(|planned| planned.op == last.op)?.at);
     let found = Stub { trials: 6, ..Stub::default() }
@@ -278,15 +279,16 @@ fn a_long_run_is_first_cut_to_a_short_part_that_ends_with_the_violation() {
 fn unused_keys_go_at_once() {
     let text = "target: raft\nkeys: 5000\nhot_keys: 2\nrate: 4/s\nfaults: []";
     let plan = draw::plan(&load("w.yaml", text, &crate::test_targets()).unwrap(), 1);
-    let needed = &plan.clients[0].operations[0].op;
+    let needed = &plan.load.clients[0].operations[0].op;
     let fails = |plan: &Plan| {
-        let mut operations = plan.clients.iter().flat_map(|client| &client.operations);
-        operations.any(|it| it.op == *needed) && plan.final_reads.contains(&needed.key)
+        let mut operations = plan.load.clients.iter().flat_map(|client| &client.operations);
+        operations.any(|it| it.op == *needed) && plan.load.final_reads.contains(&needed.key)
     };
     assert_eq!(
         Stub { kind: WorldKind::Exact, trials: 60, threads: 1 }
             .shrink(&plan, fails)
             .plan
+            .load
             .final_reads,
         ["k1".into(), needed.key.clone()]
     );

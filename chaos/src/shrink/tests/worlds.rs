@@ -127,7 +127,7 @@ impl World for Booting<'_> {
     }
 
     fn complete(&self, plan: Plan) -> Plan {
-        Plan { boot: Some(Boot::of(&plan)), ..plan }
+        plan.edited(|plan| plan.exact.boot = Some(Boot::of(plan)))
     }
 
     fn execute(&self, batch: &dyn Batch) {
@@ -146,10 +146,11 @@ fn every_smaller_plan_has_the_boot_of_the_original() {
     let world = Booting(Simulator { targets: &targets, threads: 1, run_timeout: None });
     let (boot, deadline) =
         (Some(Boot::of(&plan)), Deadline::after(Duration::MAX, &Interrupt::default()));
-    let found =
-        shrink(&plan, &kind, &world, &targets, &deadline, &mut |it| assert_eq!(it.boot, boot));
-    assert!(found.plan.script.len() < plan.script.len());
-    assert_eq!(found.plan.boot, boot);
+    let found = shrink(&plan, &kind, &world, &targets, &deadline, &mut |it| {
+        assert_eq!(it.exact.boot, boot)
+    });
+    assert!(found.plan.script().len() < plan.script().len());
+    assert_eq!(found.plan.exact.boot, boot);
 }
 
 #[test]
@@ -201,7 +202,10 @@ fn no_cluster_is_smaller_than_its_target_allows() {
     let trials = Trials { world: &world, targets: &targets, stop: &|| false };
     let sized = |index: usize| {
         let (clients, faults) = (Vec::new(), Vec::new());
-        Plan { nodes: [1, 2, 3, 5][index], clients, faults, ..plan.clone() }
+        plan.clone()
+            .with_clients(clients)
+            .with_faults(faults)
+            .edited(|new| new.nodes = [1, 2, 3, 5][index])
     };
     let found = trials.first(4, &sized, &|plan, _| Some(plan.nodes));
     assert_eq!(found.map(|found| (found.index, found.what)), Some((2, 3)));

@@ -175,7 +175,7 @@ impl Unrolled<'_> {
         // A width in `format!` has only 16 bits.
         let padded =
             |text: String, width: usize| "0".repeat(width.saturating_sub(text.len())) + &text;
-        let value = Value::Text(match self.workload.target.server {
+        let value = Value::Text(match self.workload.target.server() {
             // The default rules of its client read only numbers. No other write has so high a one.
             Some(_) => format!("9{}", padded(self.written.to_string(), width.max(8) - 1)),
             None => padded(format!("s{}", self.written), width),

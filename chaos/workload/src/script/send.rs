@@ -5,6 +5,7 @@ use super::file::SendFile;
 use crate::baseline::VALUES_PER_OPERATION;
 use chaos_node::{Operation, Rng, Value, Values};
 use chaos_plan::notation::{Diagnostic, Document, Spanned};
+use chaos_plan::plan::Faults;
 use chaos_plan::plan::Plan;
 
 /// Enough to see each form that an argument can have.
@@ -189,17 +190,19 @@ impl Numbers {
 
 /// Makes the final reads cover the keys of a plan's steps, which may be beyond those of its workload.
 pub fn add_keys(plan: &mut Plan) {
-    if plan.final_reads == [Value::Nil] {
+    if plan.load.final_reads == [Value::Nil] {
         return;
     }
-    for planned in plan.script.iter().flat_map(|step| step.act.operations()) {
+    let Faults::Script(steps) = &plan.schedule.faults else { return };
+    for planned in steps.iter().flat_map(|step| step.act.operations()) {
         let mut keys = vec![&planned.op.key];
         if let list @ Value::List(_) = &planned.op.value {
             keys.extend(scalars(list));
         }
         for key in keys {
-            if key.as_text().and_then(key_number).is_some() && !plan.final_reads.contains(key) {
-                plan.final_reads.push(key.clone());
+            if key.as_text().and_then(key_number).is_some() && !plan.load.final_reads.contains(key)
+            {
+                plan.load.final_reads.push(key.clone());
             }
         }
     }

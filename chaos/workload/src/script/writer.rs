@@ -23,10 +23,10 @@ pub fn steps_of(plan: &Plan) -> Vec<String> {
 fn minutes(plan: &Plan) -> u64 {
     let ample = |step: &ScriptStep| match step.act {
         Act::Wait { time } | Act::Await { within: time, .. } => time,
-        Act::Send { waits: true, .. } => plan.timeouts.operation,
+        Act::Send { waits: true, .. } => plan.load.policy.timeouts.operation,
         _ => Nanos::ZERO,
     };
-    let time = plan.script.iter().map(ample).sum::<Nanos>() + Nanos::from_secs(120);
+    let time = plan.script().iter().map(ample).sum::<Nanos>() + Nanos::from_secs(120);
     time.min(MAX_DURATION).as_millis() / 60_000
 }
 
@@ -60,11 +60,11 @@ impl Writer<'_> {
             lines.extend(self.comment(act).map(|comment| format!("{indent}# {comment}")));
             lines.push(format!("{indent}- {step}"));
         }
-        if parts.len() < self.plan.script.len() {
+        if parts.len() < self.plan.script().len() {
             lines.push(format!("duration: {}m   # only a limit", minutes(self.plan)));
         }
-        if self.plan.max_value_size > 0 {
-            lines.push(format!("max_value_size: {}", ValueSize(self.plan.max_value_size)));
+        if self.plan.load.max_value_size > 0 {
+            lines.push(format!("max_value_size: {}", ValueSize(self.plan.load.max_value_size)));
         }
         Some(lines)
     }
@@ -140,7 +140,7 @@ impl Writer<'_> {
     }
 
     fn acts(&self) -> impl Iterator<Item = &Act> {
-        self.plan.script.iter().map(|step| &step.act)
+        self.plan.script().iter().map(|step| &step.act)
     }
 
     fn is_used(&self, name: &str) -> bool {

@@ -19,9 +19,8 @@ fn cluster(plan: &Plan) -> String {
 fn early_runs_have_boots_of_their_own_and_later_ones_share() {
     let any = plan(1);
     for first in [0, 1, 777, u64::MAX - 5] {
-        let boot = |number| {
-            Plan { seed: first.wrapping_add(number), ..any.clone() }.boot_in_campaign(number, 1)
-        };
+        let boot =
+            |number| any.clone().with_seed(first.wrapping_add(number)).boot_in_campaign(number, 1);
         assert!((0..20).all(|number| boot(number) == first.wrapping_add(number)));
         let boots = |runs| (0..runs).map(boot).collect::<BTreeSet<_>>().len();
         assert_eq!([40, 80, 160, 320, 1000].map(boots), [30, 40, 50, 60, 82]);
@@ -47,10 +46,14 @@ fn forty_consecutive_seeds_share_a_boot_unless_their_plans_name_one() {
 #[test]
 fn a_named_boot_survives_removals_and_other_seeds() {
     let whole = plan(7);
-    let bare =
-        Plan { seed: 999, clients: vec![], faults: vec![], final_reads: vec![], ..whole.clone() };
+    let bare = whole
+        .clone()
+        .with_seed(999)
+        .with_clients(vec![])
+        .with_faults(vec![])
+        .edited(|new| new.load.final_reads = vec![]);
     assert_ne!(cluster(&bare), cluster(&whole));
-    let named = Plan { boot: Some(Boot::of(&whole)), ..bare.clone() };
+    let named = bare.clone().edited(|new| new.exact.boot = Some(Boot::of(&whole)));
     assert_eq!(cluster(&named), cluster(&whole));
     assert_eq!(named.fingerprint(), bare.fingerprint());
 }
@@ -58,5 +61,5 @@ fn a_named_boot_survives_removals_and_other_seeds() {
 #[test]
 fn a_fault_that_is_added_by_hand_gets_its_disks() {
     let boot = Boot { disks: Disks::Reliable, ..Boot::of(&plan(7)) };
-    assert_eq!(Boot::of(&Plan { boot: Some(boot), ..plan(7) }).disks, Disks::Lossy);
+    assert_eq!(Boot::of(&plan(7).edited(|new| new.exact.boot = Some(boot))).disks, Disks::Lossy);
 }

@@ -15,9 +15,9 @@ fn every_fault_has_the_name_that_files_use() {
         let workload = crate::load("w.yaml", &text(kind), &targets)
             .unwrap_or_else(|mistake| panic!("rename it to match its type: {mistake}"));
         let plan = crate::draw::plan(&workload, 1);
-        let written = serde_json::to_value(&plan.faults[0].fault).expect("it is plain data");
+        let written = serde_json::to_value(&plan.faults()[0].fault).expect("it is plain data");
         assert!(written.get(kind.name).is_some(), "{written}");
-        assert_eq!(plan.faults[0].fault.kind(), kind.name);
+        assert_eq!(plan.faults()[0].fault.kind(), kind.name);
     }
 }
 
@@ -56,8 +56,8 @@ fn default_faults_add_the_kinds_that_are_not_listed() {
 fn a_script_can_submit_its_longest_value() {
     let text = "target: raft\nsteps: [submit: { count: 1, bytes: 100000 }]";
     let plan = crate::draw::plan(&crate::load("w", text, &crate::test_targets()).unwrap(), 1);
-    let chaos_plan::plan::script::Act::Submit { operations, .. } = &plan.script[0].act else {
-        panic!("{:?}", plan.script);
+    let chaos_plan::plan::script::Act::Submit { operations, .. } = &plan.script()[0].act else {
+        panic!("{:?}", plan.script());
     };
     assert_eq!(operations[0].value.plain().len(), 100_000);
 }

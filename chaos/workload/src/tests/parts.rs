@@ -24,24 +24,24 @@ fn the_parts_add_up_to_the_plan_even_if_it_is_out_of_order() {
     for seed in 0..30 {
         let (mut plan, mut rng) = (plan(seed), Rng::new(seed));
         if seed % 2 == 1 {
-            rng.shuffle(&mut plan.faults);
-            rng.shuffle(&mut plan.clients[0].operations);
-            plan.clients[0].operations[0].at = plan.duration * 2;
+            rng.shuffle(plan.faults_mut());
+            rng.shuffle(&mut plan.load.clients[0].operations);
+            plan.load.clients[0].operations[0].at = plan.schedule.duration * 2;
         }
         let (mut whole, parts) = split(&plan);
         for (part, step) in parts.into_iter().zip(0..) {
             for (client, operation) in part.operations {
                 assert!(operation.at >= STEP * step, "seed {seed}: an operation comes late");
-                whole.clients[client].operations.push(operation);
+                whole.load.clients[client].operations.push(operation);
             }
             assert!(part.faults.iter().all(|fault| fault.at >= STEP * step), "seed {seed}");
-            whole.faults.extend(part.faults);
+            whole.set_faults([whole.faults(), &part.faults].concat());
             for (fault, lasts) in part.lengths {
-                assert!(whole.faults[fault].at + lasts >= STEP * step, "seed {seed}");
-                whole.faults[fault].lasts = lasts;
+                assert!(whole.faults()[fault].at + lasts >= STEP * step, "seed {seed}");
+                whole.faults_mut()[fault].lasts = lasts;
             }
             if let Some(it) = part.ending {
-                (whole.duration, whole.drill, whole.tour) = (it.duration, it.drill, it.tour);
+                whole = whole.with_duration(it.duration).with_drill(it.drill).with_tour(it.tour);
             }
         }
         assert_eq!(whole, plan);
@@ -52,11 +52,11 @@ fn the_parts_add_up_to_the_plan_even_if_it_is_out_of_order() {
 fn late_changes_keep_the_head_and_the_early_parts() {
     let (late, mut cut_short) = (STEP * 12, 0);
     for whole in (0..30).map(plan) {
-        let mut less = Plan { duration: late, drill: vec![], tour: vec![], ..whole.clone() };
-        less.noise.push(Noise { at: late, seed: 1, keep: None });
-        less.clients.iter_mut().for_each(|it| it.operations.retain(|it| it.at < late));
-        less.faults.retain(|fault| fault.at < late);
-        for fault in less.faults.iter_mut().filter(|it| it.at + it.lasts > late) {
+        let mut less = whole.clone().with_duration(late).with_drill(vec![]).with_tour(vec![]);
+        less.exact.noise.push(Noise { at: late, seed: 1, keep: None });
+        less.load.clients.iter_mut().for_each(|it| it.operations.retain(|it| it.at < late));
+        less.retain_faults(|fault| fault.at < late);
+        for fault in less.faults_mut().iter_mut().filter(|it| it.at + it.lasts > late) {
             fault.lasts = late - fault.at;
             cut_short += 1;
         }
@@ -68,7 +68,7 @@ fn late_changes_keep_the_head_and_the_early_parts() {
 }
 
 fn scripted(line: u64, acts: impl IntoIterator<Item = Act>) -> Plan {
-    Plan { script: acts.into_iter().map(|act| ScriptStep::new(line, act)).collect(), ..plan(1) }
+    plan(1).with_script(acts.into_iter().map(|act| ScriptStep::new(line, act)).collect())
 }
 
 /// The number of steps in the head, and in each later group.
@@ -78,8 +78,8 @@ fn groups(plan: &Plan) -> Vec<usize> {
         (head.rounds().is_some(), head.submitted()),
         (plan.rounds().is_some(), plan.submitted())
     );
-    let groups = [vec![head.script], rest.steps].concat();
-    assert_eq!(groups.concat(), plan.script);
+    let groups = [vec![head.script().to_vec()], rest.steps].concat();
+    assert_eq!(groups.concat(), plan.script());
     groups.iter().map(Vec::len).collect()
 }
 
@@ -96,7 +96,7 @@ fn generated_steps_follow_the_head_unless_a_run_needs_them_earlier() {
 #[test]
 fn a_watch_comes_with_its_fault() {
     let watch = Act::Watch { of: Selection::default(), points: Vec::new() };
-    let fault = plan(1).faults[0].fault.clone();
+    let fault = plan(1).faults()[0].fault.clone();
     let inject = Act::Inject { fault, draw: 0, on: None, lasts: None, name: None };
     let wait = Act::Wait { time: Nanos(1) };
     let acts = [wait.clone(), watch, wait.clone(), inject, wait];

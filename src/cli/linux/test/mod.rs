@@ -70,7 +70,7 @@ pub(super) fn test(args: TestArgs, targets: &Targets) -> Result<ExitCode, Failur
 
 /// Builds the present code as the programs of a plan were built, and gives the plan its test programs.
 pub(super) fn rebuild(plan: &mut Plan, build_command: Option<&str>) -> Result<(), Failure> {
-    let test = plan.target.server.as_mut().and_then(|server| server.test.as_mut());
+    let test = plan.target.server_mut().and_then(|server| server.test.as_mut());
     let variables = test.as_ref().and_then(|test| test.build_variables.clone());
     let with = |read: &BTreeSet<String>| {
         variables.as_ref().map(|variables| Build::with(variables, read)).unwrap_or_default()
@@ -93,7 +93,7 @@ pub(super) fn rebuild(plan: &mut Plan, build_command: Option<&str>) -> Result<()
     }
     build.name_overridden();
     test.run = compiled.line;
-    for command in plan.template.iter_mut().flat_map(|it| &mut it.commands) {
+    for command in plan.load.template.iter_mut().flat_map(|it| &mut it.commands) {
         *command = TestCommand::shell(&command.name, command.kind, command.node, &test.run);
     }
     Ok(())

@@ -309,13 +309,13 @@ fn named_reports(
 
 /// Other commands are in the network of the clients, where they reach all nodes by their addresses.
 fn needs_localhost(site: &Site, command: &TestCommand) -> bool {
-    let is_compose = site.spec.target.server.as_ref().is_some_and(|it| it.compose.is_some());
+    let is_compose = site.spec.target.server().is_some_and(|it| it.compose.is_some());
     command.kind == CommandKind::Suite || (command.kind == CommandKind::Setup && is_compose)
 }
 
 /// The ports that a Compose project publishes. A server without those has the port of each role.
 fn published(site: &Site) -> BTreeMap<u16, SocketAddr> {
-    let server = site.spec.target.server.as_ref();
+    let server = site.spec.target.server();
     let compose = server.and_then(|it| it.compose.as_ref());
     let own = site.places.iter().take(if compose.is_some() { 1 } else { usize::MAX });
     let mut ports: BTreeMap<_, _> = own.rev().map(|it| (it.port(0), it.socket(0))).collect();

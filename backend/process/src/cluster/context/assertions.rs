@@ -33,7 +33,7 @@ pub struct Assertions {
 
 impl Assertions {
     pub(super) fn open(site: &Site) -> io::Result<Assertions> {
-        let places = site.places.iter().filter(|_| site.spec.target.server.is_some());
+        let places = site.places.iter().filter(|_| site.spec.target.server().is_some());
         let inboxes = places
             .map(|place| Inbox::create(antithesis::directory(place))?.with_own_files())
             .collect::<io::Result<Vec<_>>>()?;

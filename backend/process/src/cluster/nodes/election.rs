@@ -34,7 +34,7 @@ pub struct Election {
 impl Election {
     /// None if the workload describes none.
     pub(super) fn new(context: &Context) -> Option<Election> {
-        let server = context.site.spec.target.server.as_ref().filter(|it| it.reports_leaders())?;
+        let server = context.site.spec.target.server().filter(|it| it.reports_leaders())?;
         let place = context.site.places.first()?;
         Some(Election {
             rules: Rules::new(server).expect("a launcher exists only for a valid target"),
@@ -59,7 +59,7 @@ impl Election {
     pub fn started(&mut self, context: &Context, node: NodeId, start: u32) {
         self.observer.restarted(node);
         self.claims.remove(&node);
-        let Some(server) = &context.site.spec.target.server else { return };
+        let Some(server) = context.site.spec.target.server() else { return };
         let Some(path) = server.status.as_ref().and_then(|it| it.path()).map(str::to_owned) else {
             return;
         };

@@ -68,7 +68,7 @@ pub fn launch(context: &mut Context, node: &mut Node, now: Nanos) -> Result<Nano
 
 /// Whether a node has no data, or has not been ready since it had none.
 fn is_first_boot(site: &Site, node: &mut Node) -> bool {
-    let Some(server) = &site.spec.target.server else { return false };
+    let Some(server) = site.spec.target.server() else { return false };
     if server.first_boot.is_none() || node.id.0 > site.spec.sessions.nodes {
         return false;
     }

@@ -10,8 +10,7 @@ use chaos_backend_switch::middlebox::SharedLocalhost;
 impl Nodes {
     /// Says which node cannot reach which, and what to change.
     pub fn unreachable_peer(&self, site: &Site) -> Option<String> {
-        let server =
-            site.spec.target.server.as_ref().filter(|server| !server.localhost.is_empty())?;
+        let server = site.spec.target.server().filter(|server| !server.localhost.is_empty())?;
         let strays = site.arena.with_middlebox(|middlebox| {
             middlebox.localhost.as_ref().map(SharedLocalhost::strays)
         })?;

@@ -75,7 +75,7 @@ impl Nodes {
 
     /// Makes a new container of one that is down. Returns what has changed.
     pub fn recreate(&mut self, context: &Context, id: NodeId) -> io::Result<String> {
-        let server = context.site.spec.target.server.as_ref();
+        let server = context.site.spec.target.server();
         let mut steps = server
             .into_iter()
             .flat_map(|it| &it.setup)

@@ -121,7 +121,7 @@ async fn start_all(cluster: &mut Cluster) -> Result<Option<Served>, String> {
 /// Runs the user's setup, and then the suite without faults. Returns how long that took.
 async fn set_up(cluster: &mut Cluster) -> Result<Nanos, String> {
     let (site, began) = (cluster.context.site.clone(), cluster.now());
-    let server = site.spec.target.server.as_ref();
+    let server = site.spec.target.server();
     let Some(server) = server.filter(|it| !it.setup.is_empty() || it.tests.is_some()) else {
         return Ok(Nanos::ZERO);
     };
@@ -216,7 +216,7 @@ pub async fn probe(
 /// Waits for the first leader, so that a wrong rule is not taken for a bug. The inner error says why there is none.
 async fn first_leader(cluster: &mut Cluster) -> Result<Result<(), String>, String> {
     let site = cluster.context.site.clone();
-    let Some(server) = &site.spec.target.server else { return Ok(Ok(())) };
+    let Some(server) = site.spec.target.server() else { return Ok(Ok(())) };
     if !server.is_election() && !server.reports_step_downs() {
         return Ok(Ok(()));
     }
@@ -306,7 +306,7 @@ async fn await_ready(cluster: &mut Cluster, group: &Group, since: Nanos) -> Resu
 /// Waits until further nodes can join: this group listens, and the nodes so far serve a read or have a leader.
 async fn await_service(cluster: &mut Cluster, group: &Group) -> Result<(), String> {
     let (site, last, began) = (cluster.context.site.clone(), group.nodes[0], cluster.now());
-    let server = site.spec.target.server.as_ref().expect("only the user's nodes join");
+    let server = site.spec.target.server().expect("only the user's nodes join");
     // Without its setup, no read may work.
     let can_read = !server.client.is_none() && server.setup.is_empty();
     let is_up = |cluster: &Cluster| {
@@ -358,12 +358,7 @@ fn not_serving(
         }
         Some((node, _, log)) => format!("{node} ended before the cluster served{log}"),
         None if !has_served
-            && site
-                .spec
-                .target
-                .server
-                .as_ref()
-                .is_some_and(|server| !server.localhost.is_empty()) =>
+            && site.spec.target.server().is_some_and(|server| !server.localhost.is_empty()) =>
         {
             format!(
                 "{reason}. With `localhost`, clients come from an address such as 10.0.0.9, so the server must not trust only 127.0.0.1, as Redis does in protected mode"

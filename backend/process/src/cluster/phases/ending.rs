@@ -81,7 +81,7 @@ pub(super) async fn last_tasks(
         cluster.diagnose(Diagnostic::NodesUnconnected { nodes: plan.nodes });
     }
     report_buffers(cluster);
-    if let Some(overtime) = plan.baseline.overtime
+    if let Some(overtime) = plan.schedule.wait.overtime
         && cluster.overtime.is_cancelled()
     {
         cluster.diagnose(Diagnostic::WaitShortened { limit: overtime.limit });
@@ -91,7 +91,7 @@ pub(super) async fn last_tasks(
 
 fn begin(cluster: &mut Cluster, plan: &Plan, status: RunStatus, host: &mut Option<&mut dyn Host>) {
     cluster.end_backoff();
-    if status != RunStatus::Commands || plan.template.is_some() {
+    if status != RunStatus::Commands || plan.load.template.is_some() {
         cluster.overtime.status.set(Some(status));
         if let Some(host) = host {
             host.show(status);
@@ -102,7 +102,7 @@ fn begin(cluster: &mut Cluster, plan: &Plan, status: RunStatus, host: &mut Optio
 /// Warns of a program that buffers the lines which a check reads. A missing line for `ready` already fails the boot.
 fn report_buffers(cluster: &mut Cluster) {
     let spec = &cluster.context.site.spec;
-    if let Some(server) = &spec.target.server
+    if let Some(server) = spec.target.server()
         && (!spec.never_logged.is_empty() || server.leader.is_some() || server.follows.is_some())
         && server.terminal != Some(false)
         && let Some(program) =

@@ -30,7 +30,7 @@ pub(super) struct MainDriver {
 
 /// Runs the `first_` command, and returns the drivers that it lets begin.
 pub(super) async fn begin(cluster: &mut Cluster, plan: &Plan) -> Result<Vec<MainDriver>, String> {
-    let Some(commands) = &plan.template else { return Ok(Vec::new()) };
+    let Some(commands) = &plan.load.template else { return Ok(Vec::new()) };
     let mut nodes = Vec::new();
     for node in (1..=plan.nodes).map(NodeId) {
         let Some(service) = &mut cluster.node(node).service else { continue };
@@ -66,11 +66,14 @@ fn requests(cluster: &Cluster, node: NodeId) -> Option<&QuietRequests> {
 
 /// Without a template, only its request shows that a container has a check.
 pub(super) async fn await_checks(cluster: &mut Cluster, plan: &Plan) -> Result<(), String> {
-    if plan.template.is_some() || plan.checks.is_empty() || !cluster.context.assertions.has_sdk() {
+    if plan.load.template.is_some()
+        || plan.oracle.checks.is_empty()
+        || !cluster.context.assertions.has_sdk()
+    {
         return Ok(());
     }
     // The plan's timeout is meant for requests, so it can only extend the wait.
-    let limit = plan.timeouts.operation.max(COMMAND_TIMEOUT);
+    let limit = plan.load.policy.timeouts.operation.max(COMMAND_TIMEOUT);
     for (node, earlier) in cluster.context.assertions.requests.clone() {
         let left = earlier.until.saturating_sub(cluster.now());
         match &mut cluster.node(node).service {
@@ -131,14 +134,18 @@ pub(super) async fn finish(
     if drivers.is_empty() {
         return Ok(());
     }
-    let has_ending = plan.template.as_ref().is_some_and(Template::has_ending);
+    let has_ending = plan.load.template.as_ref().is_some_and(Template::has_ending);
     cluster.context.read_assertions();
     if has_ending {
         // The main process may only keep the container alive for that command.
         drivers.retain(|driver| driver.has_worked(cluster) || cluster.nodes[driver.node].is_over());
     }
     await_exits(cluster, plan, &mut drivers).await?;
-    let limit = if plan.checks.is_empty() { Nanos::ZERO } else { plan.timeouts.operation };
+    let limit = if plan.oracle.checks.is_empty() {
+        Nanos::ZERO
+    } else {
+        plan.load.policy.timeouts.operation
+    };
     for driver in drivers {
         let expects_exit = !has_ending && !driver.is_endless(cluster);
         let unfinished = await_check(cluster, driver.node, limit, expects_exit).await?;
@@ -167,8 +174,8 @@ async fn await_exits(
         let is_over = |cluster: &Cluster| {
             cluster.has_crashed() || !drivers.iter().any(|driver| driver.is_awaited(cluster))
         };
-        if !plan.checks.is_empty() && !is_over(cluster) {
-            cluster.until(sleep((plan.timeouts.operation / 2).into()), is_over).await?;
+        if !plan.oracle.checks.is_empty() && !is_over(cluster) {
+            cluster.until(sleep((plan.load.policy.timeouts.operation / 2).into()), is_over).await?;
         }
     }
     Ok(())
@@ -180,7 +187,7 @@ pub(super) async fn run_ending(
     plan: &Plan,
     kind: CommandKind,
 ) -> Result<(), String> {
-    if let Some(command) = plan.template.as_ref().and_then(|template| template.of_kind(kind))
+    if let Some(command) = plan.load.template.as_ref().and_then(|template| template.of_kind(kind))
         && let Some(node) = command.node
         && cluster.nodes[node].service.as_ref().is_some_and(|own| own.is_driver && own.is_done)
     {
@@ -224,7 +231,8 @@ impl MainDriver {
         plan: &Plan,
         unfinished: Option<Unfinished>,
     ) -> CommandResult {
-        let (limit, name) = (plan.timeouts.operation, plan.target.names().of(self.node));
+        let (limit, name) =
+            (plan.load.policy.timeouts.operation, plan.target.names().of(self.node));
         let still_works = self
             .late_segments
             .is_some_and(|earlier| segments(cluster, self.node) > earlier + CLOSING_SEGMENTS);

@@ -81,10 +81,10 @@ pub async fn run<'p>(
     let sampler = Sampler::new(cluster, plan);
     let main_drivers = main_driver::begin(cluster, plan).await?;
     suite::start_early(cluster, plan).await?;
-    if plan.target.server.is_some() {
+    if plan.target.server().is_some() {
         cluster.nodes.find_name_servers();
     }
-    announce(cluster, &plan.faults, 0);
+    announce(cluster, plan.faults(), 0);
     // A step comes with its index only later, but fsyncs are intercepted from the start.
     if let Some(fault) = plan.all_faults().position(Fault::affects_syncs) {
         cluster.nodes.iter().for_each(|node| node.disk.expect(fault));
@@ -135,8 +135,11 @@ pub async fn run<'p>(
 fn check_read_time(plan: &Plan, served: &Served) -> Result<(), String> {
     let timed = if plan.excludes_own_time() { 1 } else { plan.timed_reads() };
     let reads = served.read_time * timed as u64;
-    if reads > plan.recovery && plan.has_deadline() && plan.checks.contains(&Property::RECOVERY) {
-        let (recovery, enough) = (plan.recovery, reads.as_millis().div_ceil(1_000) * 2);
+    if reads > plan.oracle.recovery
+        && plan.has_deadline()
+        && plan.oracle.checks.contains(&Property::RECOVERY)
+    {
+        let (recovery, enough) = (plan.oracle.recovery, reads.as_millis().div_ceil(1_000) * 2);
         return Err(format!(
             "even without faults, reading takes longer than `recovery` ({recovery}): try `recovery: {enough}s`"
         ));
@@ -170,9 +173,9 @@ async fn connect(
     served: Served,
 ) -> Result<Vec<Option<Box<Transport>>>, String> {
     let mut starting = JoinSet::new();
-    for client in (0..plan.clients.len()).chain([plan.clients.len() + 1]) {
+    for client in (0..plan.load.clients.len()).chain([plan.load.clients.len() + 1]) {
         let mut transport = Transport::new(&cluster.context.site, &cluster.context.launcher)
-            .with_padding(plan.max_value_size);
+            .with_padding(plan.load.max_value_size);
         starting.spawn_local(async move {
             let began = transport.site.arena.now();
             // The history shows what becomes of a client without a response.
@@ -302,7 +305,7 @@ impl Run<'_, '_> {
     /// all that nodes have printed.
     fn poll_driver(&mut self) -> Result<(), String> {
         let mut now = self.cluster.now();
-        if self.plan.script.is_empty() {
+        if self.plan.script().is_empty() {
             return self.execute_commands(now);
         }
         if self.driver.is_between_steps(now) {
@@ -458,7 +461,7 @@ impl Run<'_, '_> {
                 Command::Wake { at, alarm } => (at, News::Alarm(alarm)),
                 Command::Sleep { client, until } => (until, News::Slept { client }),
                 Command::Send { client, request, .. }
-                    if let Some(template) = &self.plan.template =>
+                    if let Some(template) = &self.plan.load.template =>
                 {
                     let command = template.named(&request.op.f);
                     let command = command
@@ -551,7 +554,7 @@ impl Run<'_, '_> {
     fn take_transport(&mut self, client: usize) -> Box<Transport> {
         let Context { site, launcher, .. } = &self.cluster.context;
         self.transports[client].take().unwrap_or_else(|| {
-            Box::new(Transport::new(site, launcher).with_padding(self.plan.max_value_size))
+            Box::new(Transport::new(site, launcher).with_padding(self.plan.load.max_value_size))
         })
     }
 }

@@ -27,7 +27,7 @@ pub(super) struct Sampler {
 impl Sampler {
     /// Before the faults.
     pub(super) fn new(cluster: &Cluster, plan: &Plan) -> Sampler {
-        let has_ending = plan.template.as_ref().is_some_and(|template| template.has_ending());
+        let has_ending = plan.load.template.as_ref().is_some_and(|template| template.has_ending());
         Sampler {
             listeners: if has_ending { listeners(cluster) } else { Vec::new() },
             ..Sampler::default()
@@ -115,11 +115,11 @@ impl Sampler {
         let live = Vec::from_iter(live.map(|node| node.id));
         // An old status would look like an overlap of leaders.
         if let Some(overdue) = cluster.overtime.overdue()
-            && !plan.checks.contains(&Property::ONE_LEADER)
+            && !plan.oracle.checks.contains(&Property::ONE_LEADER)
         {
             election.slow_down(Pace::Poll.pause(overdue.waited).min(STEADY).into());
         }
-        let is_settled = !is_contested && observer.is_settled(&live, &plan.checks);
+        let is_settled = !is_contested && observer.is_settled(&live, &plan.oracle.checks);
         let result = if is_settled { Ok(()) } else { Err(String::new()) };
         reading.samples.after.push(Sample::new(Probe::Election, NodeId(1), result));
         reading.samples.unfinished.clone_from(outsiders);
@@ -145,7 +145,7 @@ fn listeners(cluster: &Cluster) -> Vec<Sample> {
 
 /// The nodes of roles that take no part in the election, such as a gateway: none of them has ever reported on it.
 fn outsiders(cluster: &Cluster, plan: &Plan) -> BTreeSet<NodeId> {
-    let role = |node| Some(&plan.target.server.as_ref()?.role_of(node)?.name);
+    let role = |node| Some(&plan.target.server()?.role_of(node)?.name);
     let trace = cluster.context.recorder.trace().iter();
     let reports = trace.filter(|traced| matches!(traced.observation, Observation::Role { .. }));
     let voters: BTreeSet<_> = reports.map(|traced| role(traced.node)).collect();

@@ -60,7 +60,7 @@ pub(super) fn has_time(cluster: &Cluster) -> bool {
 
 /// The end of a sentence about a boot of the user's server that has timed out.
 pub(super) fn advice(cluster: &Cluster) -> String {
-    match (&cluster.context.site.spec.target.server, silent_node(cluster)) {
+    match (cluster.context.site.spec.target.server(), silent_node(cluster)) {
         (None, _) => String::new(),
         (_, None) => "; if it only needs longer to start, raise `patience`".to_owned(),
         (_, Some(node)) => format!(

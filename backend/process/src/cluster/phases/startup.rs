@@ -149,7 +149,7 @@ fn awaited_port(node: &Node, now: Nanos) -> Option<u16> {
 }
 
 fn may_start(cluster: &Cluster, id: NodeId, health: &[Health]) -> bool {
-    let (server, now) = (cluster.context.site.spec.target.server.as_ref(), cluster.now());
+    let (server, now) = (cluster.context.site.spec.target.server(), cluster.now());
     let is_met = |(role, condition): &(String, Condition)| {
         let has_role = |node: &&Node| {
             server.and_then(|it| it.role_of(node.id)).is_some_and(|it| it.name == *role)

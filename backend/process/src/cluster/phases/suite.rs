@@ -47,7 +47,7 @@ pub(super) async fn record(cluster: &mut Cluster, command: &TestCommand) -> Resu
 /// Starts a slow suite some random time before the faults, which would else meet only its first tests.
 pub(super) async fn start_early(cluster: &mut Cluster, plan: &Plan) -> Result<(), String> {
     let took = cluster.commands.baseline().map_or(Nanos::ZERO, |baseline| baseline.took);
-    let Some(template) = plan.template.as_ref().filter(|_| took > SLOW) else { return Ok(()) };
+    let Some(template) = plan.load.template.as_ref().filter(|_| took > SLOW) else { return Ok(()) };
     let Some(command) = template.of_kind(CommandKind::Suite) else { return Ok(()) };
     cluster.commands.start(
         &mut cluster.context,
@@ -56,7 +56,7 @@ pub(super) async fn start_early(cluster: &mut Cluster, plan: &Plan) -> Result<()
         &template.env,
         None,
     )?;
-    let lead = Rng::stream(plan.seed, "suite").time(Nanos::ZERO..=took - SLOW);
+    let lead = Rng::stream(plan.id.seed, "suite").time(Nanos::ZERO..=took - SLOW);
     cluster.until(sleep(lead.into()), |_| false).await.map(drop)
 }
 
@@ -66,7 +66,7 @@ pub(super) async fn sample(
     plan: &Plan,
     samples: &mut Samples,
 ) -> Result<Option<Finished>, String> {
-    let Some((template, command)) = plan.template.as_ref().zip(command(plan)) else {
+    let Some((template, command)) = plan.load.template.as_ref().zip(command(plan)) else {
         return Ok(None);
     };
     if command.node.is_some_and(|node| cluster.node(node).is_over()) {
@@ -85,7 +85,7 @@ pub(super) async fn sample(
 }
 
 fn command(plan: &Plan) -> Option<&TestCommand> {
-    plan.template.as_ref()?.of_kind(CommandKind::Suite)
+    plan.load.template.as_ref()?.of_kind(CommandKind::Suite)
 }
 
 fn baseline(cluster: &Cluster) -> &SuiteBaseline {

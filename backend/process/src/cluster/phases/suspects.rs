@@ -20,7 +20,7 @@ pub(super) fn report(cluster: &mut Cluster) {
 /// An error from before the last success has not kept the cluster from serving.
 fn report_since(cluster: &mut Cluster, last_success: Nanos) {
     let target = &cluster.context.site.spec.target;
-    if target.server.is_none() {
+    if target.server().is_none() {
         return;
     }
     let names = target.names();

@@ -21,8 +21,7 @@ pub(super) async fn await_setup(cluster: &mut Cluster, since: Nanos) -> Result<(
     let Some(server) = site
         .spec
         .target
-        .server
-        .as_ref()
+        .server()
         .filter(|it| it.client.is_none() && it.test.is_none() && it.tests.is_none())
     else {
         return Ok(());
@@ -76,7 +75,7 @@ pub(super) async fn run(
     kind: CommandKind,
 ) -> Result<(), String> {
     let Some((template, command)) =
-        plan.template.as_ref().and_then(|it| Some((it, it.of_kind(kind)?)))
+        plan.load.template.as_ref().and_then(|it| Some((it, it.of_kind(kind)?)))
     else {
         return Ok(());
     };

@@ -97,7 +97,7 @@ impl Transport {
     /// Whether a request would excuse a loss if its outcome were unknown, and can use any connection. The clients of
     /// known systems may tie a session to theirs.
     fn may_excuse_loss(&self, request: &Request) -> bool {
-        self.site.spec.target.server.is_some()
+        self.site.spec.target.server().is_some()
             && self.program.is_none()
             && is_removal(&request.op.f)
     }
@@ -143,7 +143,7 @@ impl Transport {
             least => limit.max(Instant::now() + least),
         };
         let serving = &site.places[..usize::from(site.spec.sessions.nodes)];
-        let has_rules = site.spec.target.server.as_ref().is_some_and(|it| it.http().is_some());
+        let has_rules = site.spec.target.server().is_some_and(|it| it.http().is_some());
         self.padding.apply(&mut request.op);
         let (attempt, mut keeps) =
             match before(limit, link.call(&request, site.place(node), serving)).await {
@@ -181,7 +181,7 @@ impl Transport {
 
     /// A process that stays open is costly to replace, so chaos waits for its late response.
     fn least_timeout(&self, link: &Link) -> Duration {
-        let rules = self.site.spec.target.server.as_ref().and_then(|server| server.http());
+        let rules = self.site.spec.target.server().and_then(|server| server.http());
         match link {
             Link::Program(program) => program.timeout(self.program.unwrap_or_default().into()),
             _ if rules.is_some_and(|rules| rules.console) => self.site.consoles.borrow().timeout(),

@@ -87,7 +87,7 @@ pub fn peers(context: &Context, nodes: &Nodes, worker: &Node) -> Peers {
     if is_server(worker) || !has_network(worker) {
         return peers;
     }
-    let (own, target) = (of(worker), context.site.spec.target.server.as_ref());
+    let (own, target) = (of(worker), context.site.spec.target.server());
     for server in
         nodes.iter().filter(|node| !own.is_empty() && is_server(node) && has_network(node))
     {

@@ -30,7 +30,7 @@ impl Services {
             service.change_version();
             nodes.update_names(context);
         }
-        let server = context.site.spec.target.server.as_ref();
+        let server = context.site.spec.target.server();
         server.is_some_and(|server| server.compose.is_some())
             && self::service(&nodes[id]).is_replaced
     }
@@ -62,7 +62,7 @@ struct Progress<'a> {
 impl<'a> Progress<'a> {
     /// The nodes in the `depends_on` of this one.
     fn dependencies(&self, node: &Node) -> Vec<(&'a Node, Condition)> {
-        let server = self.context.site.spec.target.server.as_ref();
+        let server = self.context.site.spec.target.server();
         let with_condition = |other: &'a Node| {
             let role = &server?.role_of(other.id)?.name;
             let (_, condition) =
@@ -93,7 +93,7 @@ impl<'a> Progress<'a> {
 
     /// The same for a job that the nemesis leaves out.
     fn is_outdated_job(&self, node: &Node) -> bool {
-        let server = self.context.site.spec.target.server.as_ref();
+        let server = self.context.site.spec.target.server();
         self.is_outdated(node)
             && server.is_some_and(|server| !server.exposes(node.id, upgrade::KIND.name))
     }

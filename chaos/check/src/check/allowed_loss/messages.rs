@@ -23,7 +23,8 @@ pub(crate) fn apply<'a>(
     property: Property,
     execution: &'a Recorded,
 ) -> Cow<'a, Recorded> {
-    if plan.allowed_loss != Some(AllowedLoss::Messages) || !AllowedLoss::Messages.weakens(property)
+    if plan.oracle.allowed_loss != Some(AllowedLoss::Messages)
+        || !AllowedLoss::Messages.weakens(property)
     {
         return Cow::Borrowed(execution);
     }
@@ -113,7 +114,9 @@ mod tests {
     #[test]
     fn each_number_of_deliveries_gets_the_verdict_of_the_definition() {
         let checks = vec![Property::QUEUE_DELIVERY, Property::QUEUE_ONCE];
-        let plan = Plan { allowed_loss: Some(AllowedLoss::Messages), checks, ..plan() };
+        let plan = plan()
+            .with_checks(checks)
+            .edited(|new| new.oracle.allowed_loss = Some(AllowedLoss::Messages));
         for number in 0..3_u64.pow(6) {
             let counts = [0, 1, 2, 3, 4, 5].map(|digit| number / 3_u64.pow(digit) % 3);
             let mut execution = Clients::execution(|clients| {

@@ -22,7 +22,7 @@ pub struct Excused {
 
 impl Excused {
     pub fn of(plan: &Plan, execution: &Execution) -> Option<Excused> {
-        Some(match plan.allowed_loss? {
+        Some(match plan.oracle.allowed_loss? {
             AllowedLoss::Recent(window) => recent::excused(plan, execution, window),
             AllowedLoss::Messages => messages::excused(execution),
         })

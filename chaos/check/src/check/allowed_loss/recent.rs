@@ -103,7 +103,7 @@ pub(super) fn excused(plan: &Plan, execution: &Execution, window: Nanos) -> Excu
     let crashes = crashes(plan, execution, window, can_fail_over(plan, execution));
     let mut writes = plan.api_timeline(execution).operations;
     writes.retain(|write| {
-        write.call.f != plan.read
+        write.call.f != plan.load.read
             && write.ok().is_some_and(|end| end.node.as_deref() != Some(INITIAL_STATE))
             && crashes.last().is_some_and(|last| write.call.time <= last.to)
     });
@@ -264,7 +264,7 @@ mod tests {
     fn symptom(nodes: u16, operations: &str, kind: &str, times: &[u64]) -> String {
         let (mut plan, mut execution) = history("kv", operations);
         plan.nodes = nodes;
-        plan.allowed_loss = Some(AllowedLoss::Recent(Nanos::from_millis(200)));
+        plan.oracle.allowed_loss = Some(AllowedLoss::Recent(Nanos::from_millis(200)));
         execution.nodes = vec![Default::default(); nodes.into()];
         execution.faults = times.iter().map(|at| fault(kind, (*at, at + 100), &[1], &[])).collect();
         let execution = Recorded::from(execution);

@@ -94,7 +94,7 @@ mod tests {
     use crate::testing::{Clients, plan};
     use chaos_checker::Budget;
     use chaos_node::{Nanos, NodeId, Observation};
-    use chaos_plan::plan::{Invariant, Plan};
+    use chaos_plan::plan::Invariant;
     use chaos_property::{Execution, Traced};
 
     fn verdict(never_logged: Option<&str>, program: Option<&str>) -> Verdict {
@@ -110,7 +110,9 @@ mod tests {
         };
         let trace = [("log", "stock is -1"), ("refusal", "sold out")].map(note).into();
         let execution = Execution { history: clients.done(), trace, ..Execution::default() };
-        let plan = Plan { invariants, checks: vec![Property::INVARIANTS], ..plan() };
+        let plan = plan()
+            .with_checks(vec![Property::INVARIANTS])
+            .edited(|new| new.oracle.invariants = invariants);
         check(&plan, &execution.into(), &Budget::default()).remove(0).verdict
     }
 

@@ -63,7 +63,7 @@ impl<'a> RefusedWrite<'a> {
     /// Names the key of the workload that made the write fail. `refused` ends an operation, and after `redirect` its
     /// client goes on until it gives up.
     pub(crate) fn advice(&self, plan: &Plan) -> String {
-        let rules = plan.target.server.as_ref().and_then(|server| server.http());
+        let rules = plan.target.server().and_then(|server| server.http());
         let rule = rules.map(|rules| match self.write.end.and_then(GaveUp::of) {
             Some(_) => ("redirect", &rules.redirect),
             None => ("refused", &rules.refused),

@@ -59,11 +59,12 @@ pub(super) struct Load {
 
 impl Load {
     pub(super) fn new(plan: &Plan) -> Load {
-        let is_free = |client: &usize| plan.clients[*client].operations.is_empty();
-        let idle: VecDeque<_> = (0..plan.clients.len()).filter(is_free).collect();
+        let is_free = |client: &usize| plan.load.clients[*client].operations.is_empty();
+        let idle: VecDeque<_> = (0..plan.load.clients.len()).filter(is_free).collect();
         let homes =
             idle.iter().filter_map(|client| Some((*client, plan.home_of(*client)?))).collect();
-        let allows_patience = chaos_plan::plan::allows_patience(plan.timeouts, &plan.checks);
+        let allows_patience =
+            chaos_plan::plan::allows_patience(plan.load.policy.timeouts, &plan.oracle.checks);
         Load { serving: plan.serving(), idle, homes, allows_patience, ..Load::default() }
     }
 

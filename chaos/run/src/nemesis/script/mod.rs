@@ -143,20 +143,20 @@ impl Script {
     /// The script of a plan, if it has one.
     pub fn new(plan: &Plan) -> Option<Script> {
         let nodes: Vec<NodeId> = (1..=plan.nodes).map(NodeId).collect();
-        (!plan.script.is_empty()).then(|| Script {
+        (!plan.script().is_empty()).then(|| Script {
             cluster: Cluster::new(&nodes),
             after_deadline: Vec::new(),
             nodes,
-            steps: plan.script.clone(),
+            steps: plan.script().to_vec(),
             is_open: plan.has_generated_steps(),
             place: 0,
             start: None,
-            limit: plan.duration,
-            duration: plan.duration,
+            limit: plan.schedule.duration,
+            duration: plan.schedule.duration,
             next: Nanos::ZERO,
             end: None,
             names: BTreeMap::new(),
-            rng: Rng::stream(plan.seed, "script"),
+            rng: Rng::stream(plan.id.seed, "script"),
             submitted: 0,
             batch: 0..0,
             acknowledged: BTreeSet::new(),
@@ -166,7 +166,7 @@ impl Script {
             origin: Nanos::ZERO,
             is_generated: plan.has_generated_steps(),
             is_derived_loop: plan.rounds().is_some(),
-            has_sends: plan.script.iter().any(|step| matches!(step.act, Act::Send { .. })),
+            has_sends: plan.script().iter().any(|step| matches!(step.act, Act::Send { .. })),
             awaits_orders: false,
             load: Load::new(plan),
             held: BTreeMap::new(),

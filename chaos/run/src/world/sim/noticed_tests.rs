@@ -5,6 +5,7 @@ use chaos_check::check::noticed;
 use chaos_plan::faults::NodeSpec;
 use chaos_plan::faults::before_drill;
 use chaos_plan::plan::Plan;
+use chaos_plan::plan::ReadNodes;
 use chaos_workload::{draw, load};
 
 fn plan(faults: &str) -> Plan {
@@ -23,7 +24,8 @@ fn a_long_partition_tests_nodes_that_respond_from_their_own_state() {
         let plan = plan(&format!("partition: {{ every: 100ms, lasts: {lasts} }}"));
         let mut execution = execute(&plan, &crate::test_targets());
         (execution.history, execution.trace) = (Vec::new(), Vec::new());
-        noticed(&Plan { read_each_node, ..plan }, &execution)
+        let nodes = if read_each_node { ReadNodes::Each } else { ReadNodes::Any };
+        noticed(&plan.edited(|new| new.load.read_nodes = nodes), &execution)
     };
     assert_eq!(unseen("800ms", true), Some(true));
     assert_eq!(unseen("800ms", false), Some(false));
@@ -33,7 +35,7 @@ fn a_long_partition_tests_nodes_that_respond_from_their_own_state() {
 #[test]
 fn the_drill_is_no_evidence() {
     let plan = plan("pause: { every: 200ms, lasts: 2ms }");
-    let plan = Plan { drill: vec![NodeSpec::Leader], ..plan };
+    let plan = plan.with_drill(vec![NodeSpec::Leader]);
     let mut execution = execute(&plan, &crate::test_targets());
     assert_eq!(before_drill(&execution).len() + 1, execution.faults.len());
     assert_eq!(noticed(&plan, &execution), Some(false));

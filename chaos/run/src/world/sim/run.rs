@@ -112,10 +112,11 @@ impl<'a> Run<'a> {
     /// Runs a plan, if the cluster serves. None if it was stopped.
     pub(super) fn execute(mut self, plan: &'a Plan, stop: &dyn Fn() -> bool) -> Option<Recorded> {
         if self.serves {
-            let operations: usize = plan.clients.iter().map(|client| client.operations.len()).sum();
+            let operations: usize =
+                plan.load.clients.iter().map(|client| client.operations.len()).sum();
             self.trace.reserve((OBSERVATIONS_AN_OPERATION * operations).min(MOST_ROOM));
             self.links.name_faults(plan.draws());
-            self.is_scripted = !plan.script.is_empty();
+            self.is_scripted = !plan.script().is_empty();
             let (sessions, profile) = (self.spec.sessions, self.target.profile());
             let booted = Booted {
                 sessions,

@@ -61,7 +61,7 @@ impl World for Simulator<'_> {
         let recorded = execute_recorded(plan, self.targets);
         let same =
             recorded.trace_hash == execution.trace_hash && recorded.history == execution.history;
-        assert!(same, "seed {} gave two different executions", plan.seed);
+        assert!(same, "seed {} gave two different executions", plan.id.seed);
         recorded
     }
 }

@@ -14,7 +14,7 @@ use chaos_plan::faults::kill::Kill;
 use chaos_plan::faults::partition::{Partition, Shape};
 use chaos_plan::faults::slow::Slow;
 use chaos_plan::faults::{Fault, NodeSpec};
-use chaos_plan::plan::{Moment, Plan, PlannedFault, RULES};
+use chaos_plan::plan::{Moment, Plan, PlannedFault, Rules};
 use chaos_plan::targets::Targets;
 use chaos_property::MessageRecord;
 use chaos_workload::{draw, load};
@@ -89,7 +89,7 @@ fn run_with(faults: &[(u64, u64, Fault)]) -> Recorded {
         draw: draw as u64,
     };
     let faults = faults.iter().enumerate().map(planned).collect();
-    let plan = Plan { faults, ..calm(&targets) };
+    let plan = calm(&targets).with_faults(faults);
     plan.check(&targets).expect("a right plan");
     execute(&plan, &targets)
 }
@@ -268,7 +268,7 @@ fn marks_of_all_starts_count() {
     assert_eq!(marks(&[(200, 50, Fault::Kill(Kill { victims: N1 }))]), ["restarted"]);
 }
 
-/// If this fails, plans take another course than before. Raise [`RULES`], so that replays of saved failures
+/// If this fails, plans take another course than before. Raise [`Rules::CURRENT`], so that replays of saved failures
 /// can say so, and then write the new hash here.
 #[test]
 fn plans_take_the_course_that_their_rules_define() {
@@ -281,26 +281,24 @@ fn plans_take_the_course_that_their_rules_define() {
         draw: at,
     };
     let partition = Partition::of(Shape::Halves);
-    let plan = Plan {
-        nodes: 3,
-        duration: Nanos::from_millis(300),
-        clients: Vec::new(),
-        faults: vec![
+    let plan = calm(&targets)
+        .with_duration(Nanos::from_millis(300))
+        .with_clients(Vec::new())
+        .with_faults(vec![
             planned(20, Fault::Kill(Kill { victims: NodeSpec::One })),
             planned(100, Fault::Partition(partition)),
-        ],
-        ..calm(&targets)
-    };
+        ])
+        .edited(|new| new.nodes = 3);
     let hash = execute(&plan, &targets).trace_hash.expect("a hash").to_string();
-    assert_eq!((RULES, hash.as_str()), (2, "f031210afc16e2ea"));
+    assert_eq!((Rules::CURRENT.0, hash.as_str()), (2, "f031210afc16e2ea"));
 }
 
 /// The properties that a seed of a workload does not pass, by the present rules and by the first ones.
 fn failures_by_rules(text: &str, seed: u64) -> [Vec<&'static str>; 2] {
     let targets = crate::test_targets();
     let plan = draw::plan(&load("w.yaml", text, &targets).expect("a right workload"), seed);
-    [RULES, 1].map(|rules| {
-        let plan = Plan { rules, ..plan.clone() };
+    [Rules::CURRENT, Rules(1)].map(|rules| {
+        let plan = plan.clone().edited(|new| new.id.rules = rules);
         let outcomes = check(&plan, &execute(&plan, &targets), &Budget::default());
         let failed = outcomes.chunks(1).filter(|outcome| Status::of(outcome) != Status::Valid);
         failed.map(|outcome| outcome[0].property.name()).collect()

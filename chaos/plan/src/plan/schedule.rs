@@ -1,0 +1,228 @@
+//! What happens to the cluster of a run: how it starts, its faults, and the drill or tour at its end.
+
+use super::script::ScriptStep;
+use super::{IoPoint, Plan, Wait};
+use crate::faults::partition::{self, Partition, Shape};
+use crate::faults::pause::{self, Pause};
+use crate::faults::vanish::{self, Vanish};
+use crate::faults::{Fault, NodeSpec};
+use chaos_network::LinkParams;
+use chaos_node::{Nanos, NodeId};
+use serde::{Deserialize, Serialize};
+
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Schedule {
+    pub start: Start,
+    /// For how long clients work and faults are injected.
+    pub duration: Nanos,
+    /// The links between nodes while no fault is active.
+    pub network: LinkParams,
+    pub faults: Faults,
+    /// Whether faults also hit the roles that the workload excludes from them.
+    pub ignores_roles: bool,
+    pub wait: Wait,
+    pub ending: Ending,
+    /// What a drill does to its victims instead of killing them. It is no part of the ending, because a step can start a drill too.
+    pub silence: Option<Silence>,
+}
+
+/// How a cluster starts, before its first fault.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Start {
+    /// How long containers run without faults before their baseline is recorded, so that slow jobs can finish.
+    pub observe: Nanos,
+    /// Whether the boot only reads, so that a fault can precede the first write.
+    pub is_empty: bool,
+    /// Whether the nodes boot with the version that `upgrade` names, as in the control of a failed upgrade.
+    pub is_upgraded: bool,
+    /// Whether the faults begin before the baseline's writes are older than `may_lose`. Another run then waits that long.
+    pub stays_recent: bool,
+}
+
+#[derive(Clone, Debug, Default, PartialEq)]
+pub enum Faults {
+    #[default]
+    None,
+    /// Faults at fixed times, in order of time.
+    Timetable(Vec<PlannedFault>),
+    /// Steps, each of which begins when the previous one is done.
+    Script(Vec<ScriptStep>),
+}
+
+/// What follows once the cluster has recovered from its faults.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum Ending {
+    #[default]
+    None,
+    /// These nodes die one after the other, and the cluster must serve after each death.
+    Drill(Vec<NodeSpec>),
+    /// These majorities must serve one after the other, while all other nodes are cut off.
+    Tour(Vec<Vec<NodeId>>),
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct PlannedFault {
+    pub at: Nanos,
+    /// The event that the fault awaits from the time `at` on.
+    #[serde(default)]
+    pub when: Moment,
+    pub lasts: Nanos,
+    pub fault: Fault,
+    /// The random seed that selects its victims.
+    pub draw: u64,
+}
+
+/// The event that a fault waits for when its time has come. Faults at random times seldom hit the short
+/// moments where many bugs are, such as an election or a snapshot.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Moment {
+    /// The fault is injected at once.
+    #[default]
+    Anytime,
+    /// The fault follows the time `reflex` after a node has become a candidate.
+    Election { reflex: Nanos },
+    /// The fault follows the time `reflex` after a node has become leader.
+    Leadership { reflex: Nanos },
+    /// The fault follows the time `reflex` after a node has reported the event of this name.
+    Event { name: String, reflex: Nanos },
+    /// The fault follows the time `reflex` after an event of a kind that nodes have reported before. Each kind is equally
+    /// likely, so that rare events are hit as often as frequent ones.
+    AnyEvent { reflex: Nanos },
+    /// The fault is injected while a thread of this node is held at the next such point. Only exact runs have points.
+    Point { node: NodeId, point: IoPoint },
+    /// The fault is injected during the boot. Its time counts from when all nodes listen on a port.
+    Startup,
+}
+
+/// The ways in which a node can be absent other than by a plain kill.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Silence {
+    Pause,
+    Partition,
+    Vanish,
+}
+
+impl Silence {
+    /// None if this kind of fault does not silence its victims.
+    pub fn of(kind: &str) -> Option<Silence> {
+        let all = [
+            (pause::KIND.name, Silence::Pause),
+            (partition::KIND.name, Silence::Partition),
+            (vanish::KIND.name, Silence::Vanish),
+        ];
+        all.into_iter().find(|(name, _)| *name == kind).map(|(_, silence)| silence)
+    }
+
+    pub fn fault(self, node: NodeId) -> Fault {
+        match self {
+            Silence::Pause => Pause { victims: NodeSpec::Node(node) }.into(),
+            Silence::Vanish => Vanish { victims: NodeSpec::Node(node) }.into(),
+            Silence::Partition => {
+                Partition { node: Some(node), ..Partition::of(Shape::One) }.into()
+            }
+        }
+    }
+}
+
+/// Each list is empty unless the schedule has that variant. Setting a list replaces the other variant, unless the list is empty.
+impl Plan {
+    pub fn faults(&self) -> &[PlannedFault] {
+        if let Faults::Timetable(items) = &self.schedule.faults { items } else { &[] }
+    }
+
+    pub fn set_faults(&mut self, faults: Vec<PlannedFault>) {
+        if !faults.is_empty() {
+            self.schedule.faults = Faults::Timetable(faults);
+        } else if !self.faults().is_empty() {
+            self.schedule.faults = Faults::None;
+        }
+    }
+
+    #[must_use]
+    pub fn with_faults(self, faults: Vec<PlannedFault>) -> Plan {
+        self.edited(|plan| plan.set_faults(faults))
+    }
+
+    pub fn script(&self) -> &[ScriptStep] {
+        if let Faults::Script(items) = &self.schedule.faults { items } else { &[] }
+    }
+
+    pub fn set_script(&mut self, script: Vec<ScriptStep>) {
+        if !script.is_empty() {
+            self.schedule.faults = Faults::Script(script);
+        } else if !self.script().is_empty() {
+            self.schedule.faults = Faults::None;
+        }
+    }
+
+    #[must_use]
+    pub fn with_script(self, script: Vec<ScriptStep>) -> Plan {
+        self.edited(|plan| plan.set_script(script))
+    }
+
+    pub fn drill(&self) -> &[NodeSpec] {
+        if let Ending::Drill(items) = &self.schedule.ending { items } else { &[] }
+    }
+
+    pub fn set_drill(&mut self, drill: Vec<NodeSpec>) {
+        if !drill.is_empty() {
+            self.schedule.ending = Ending::Drill(drill);
+        } else if !self.drill().is_empty() {
+            self.schedule.ending = Ending::None;
+        }
+    }
+
+    #[must_use]
+    pub fn with_drill(self, drill: Vec<NodeSpec>) -> Plan {
+        self.edited(|plan| plan.set_drill(drill))
+    }
+
+    pub fn tour(&self) -> &[Vec<NodeId>] {
+        if let Ending::Tour(items) = &self.schedule.ending { items } else { &[] }
+    }
+
+    pub fn set_tour(&mut self, tour: Vec<Vec<NodeId>>) {
+        if !tour.is_empty() {
+            self.schedule.ending = Ending::Tour(tour);
+        } else if !self.tour().is_empty() {
+            self.schedule.ending = Ending::None;
+        }
+    }
+
+    #[must_use]
+    pub fn with_tour(self, tour: Vec<Vec<NodeId>>) -> Plan {
+        self.edited(|plan| plan.set_tour(tour))
+    }
+
+    pub fn faults_mut(&mut self) -> &mut [PlannedFault] {
+        if let Faults::Timetable(faults) = &mut self.schedule.faults { faults } else { &mut [] }
+    }
+
+    pub fn script_mut(&mut self) -> &mut [ScriptStep] {
+        if let Faults::Script(steps) = &mut self.schedule.faults { steps } else { &mut [] }
+    }
+
+    pub fn retain_faults(&mut self, mut keeps: impl FnMut(&PlannedFault) -> bool) {
+        self.set_faults(self.faults().iter().filter(|fault| keeps(fault)).cloned().collect());
+    }
+
+    /// Removes the faults of the timetable that begin at this time or later, and lets the others end by then.
+    pub fn end_faults_at(&mut self, end: Nanos) {
+        self.retain_faults(|fault| fault.at < end);
+        for fault in self.faults_mut() {
+            fault.lasts = fault.lasts.min(end - fault.at);
+        }
+    }
+
+    pub fn has_startup_faults(&self) -> bool {
+        self.faults().iter().any(|fault| fault.when == Moment::Startup)
+    }
+
+    /// The random seeds of its timetable's faults, in order.
+    pub fn draws(&self) -> impl Iterator<Item = u64> {
+        self.faults().iter().map(|fault| fault.draw)
+    }
+}

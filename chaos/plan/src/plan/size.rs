@@ -1,0 +1,71 @@
+//! The size of a plan, by which shrinking compares counterexamples.
+
+use super::Plan;
+use chaos_node::Nanos;
+use serde::{Deserialize, Serialize};
+use std::fmt;
+
+/// The amounts that the reader of a counterexample has to understand.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Size {
+    /// The operations of clients and of the script, without the final reads.
+    pub operations: usize,
+    /// The faults, the deaths of the drill and the turns of the tour.
+    pub faults: usize,
+    /// The steps of the script.
+    #[serde(default, skip_serializing_if = "no_steps")]
+    pub steps: usize,
+    pub nodes: u16,
+    pub clients: usize,
+    pub duration: Nanos,
+}
+
+#[allow(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
+fn no_steps(steps: &usize) -> bool {
+    *steps == 0
+}
+
+impl Size {
+    /// Whether a person can follow a counterexample of this size.
+    pub fn is_readable(&self) -> bool {
+        self.operations <= 10 && self.faults <= 3
+    }
+
+    /// A loop counts once, and its `repeat` is a step. A burst is one step with many operations.
+    pub fn of(plan: &Plan) -> Size {
+        let parts = plan.folded_round();
+        let is_loop = parts.iter().map(|part| part.len()).sum::<usize>() < plan.script().len();
+        let plan = if is_loop { &plan.clone().with_script(parts.concat()) } else { plan };
+        // An idle client may have to stay, because the others' random choices depend on their numbers.
+        let busy = plan.load.clients.iter().filter(|client| !client.operations.is_empty()).count();
+        let has_steps = !plan.script().is_empty();
+        Size {
+            operations: plan.operations().count() + plan.submitted(),
+            faults: plan.all_faults().count() + plan.drill().len() + plan.tour().len(),
+            steps: parts.len() + usize::from(is_loop),
+            nodes: plan.nodes,
+            clients: if has_steps || plan.submitted() > 0 { plan.load.clients.len() } else { busy },
+            duration: plan.schedule.duration,
+        }
+    }
+}
+
+impl fmt::Display for Size {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Size { operations, faults, steps, nodes, clients, duration: _ } = self;
+        let s = |number: usize| if number == 1 { "" } else { "s" };
+        let (events, kind) = if *steps > 0 { (*steps, "step") } else { (*faults, "fault") };
+        let plural = s(usize::from(*nodes));
+        // The baseline and the final reads are not counted, so there may be operations all the same.
+        if (*operations, *clients) == (0, 0) {
+            return write!(f, "{events} {kind}{} and {nodes} node{plural}", s(events));
+        }
+        write!(
+            f,
+            "{operations} operation{} and {events} {kind}{}, {clients} client{} and {nodes} node{plural}",
+            s(*operations),
+            s(events),
+            s(*clients),
+        )
+    }
+}

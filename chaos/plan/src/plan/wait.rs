@@ -1,0 +1,98 @@
+//! How long a run waits for its cluster to recover.
+
+use super::Plan;
+use chaos_node::Nanos;
+use serde::{Deserialize, Serialize};
+
+/// The default waits for the oracle's `recovery`, and no longer.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Wait {
+    /// How long the health checks of containers allow a start to take. It extends `recovery`.
+    pub startup: Nanos,
+    /// None if the run ends when `recovery` is over.
+    pub overtime: Option<Overtime>,
+    /// The original limit of the overtime, if the search has shortened it because another run has waited in vain. A short wait
+    /// never shows a new violation.
+    pub whole_limit: Option<Nanos>,
+    /// Whether a run stops waiting once it has a violation that no wait can repair. That is false if the workload accepts
+    /// findings, because an accepted one must not hide a second failure.
+    pub ends_at_violation: bool,
+    /// Whether `settle` is only a default. It then says when the final reads begin, and is no deadline.
+    pub awaits_convergence: bool,
+    /// Whether a long wait continues without advancing the date, as in the control of a failure that followed such a jump.
+    pub keeps_date: bool,
+}
+
+/// How a run keeps waiting when `recovery` is over.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Overtime {
+    /// The least time after the last fault for which a run waits.
+    pub limit: Nanos,
+    /// Whether the user has stated `recovery`. Then only the drain waits on, to distinguish late work from lost work.
+    pub has_deadline: bool,
+}
+
+impl Overtime {
+    /// The backoff of gRPC and of TCP grows to two minutes, and five are a common length of leases and pool timeouts.
+    pub const LIMIT: Nanos = Nanos::from_secs(360);
+}
+
+impl Wait {
+    /// Lowers the limit of an overtime that has no stated deadline.
+    pub fn shorten(&mut self, limit: Nanos) {
+        if let Some(overtime) = &mut self.overtime
+            && !overtime.has_deadline
+            && limit < overtime.limit
+        {
+            self.whole_limit = Some(std::mem::replace(&mut overtime.limit, limit));
+        }
+    }
+
+    pub fn restore(&mut self) {
+        (self.overtime, self.whole_limit) = (self.whole_overtime(), None);
+    }
+
+    /// The overtime before it was [shortened](Wait::shorten).
+    pub fn whole_overtime(&self) -> Option<Overtime> {
+        let overtime = self.overtime?;
+        Some(Overtime { limit: self.whole_limit.unwrap_or(overtime.limit), ..overtime })
+    }
+
+    /// The wait of a saved failure that is run again, given the wait of its present workload.
+    #[must_use]
+    pub fn updated(self, present: Wait) -> Wait {
+        Wait {
+            // A plan that was saved without overtime keeps its deadline.
+            overtime: self.overtime.and(present.overtime),
+            whole_limit: None,
+            ends_at_violation: self.ends_at_violation && present.ends_at_violation,
+            keeps_date: self.keeps_date,
+            ..present
+        }
+    }
+}
+
+impl Plan {
+    /// Whether a recovery after the [time to recover](Plan::time_to_recover) is a violation.
+    pub fn has_deadline(&self) -> bool {
+        self.schedule.wait.overtime.is_none_or(|overtime| overtime.has_deadline)
+    }
+
+    pub fn limit_overtime(&mut self, most: Nanos) {
+        if let Some(overtime) = &mut self.schedule.wait.overtime {
+            overtime.limit = overtime.limit.min(most);
+        }
+    }
+
+    /// How long a failover may take if the workload states neither `failover` nor `recovery`.
+    pub fn failover_limit(&self) -> Option<Nanos> {
+        let overtime = self.schedule.wait.whole_overtime()?;
+        (self.oracle.failover.is_none() && !overtime.has_deadline).then_some(overtime.limit)
+    }
+
+    /// How long the cluster may take to serve again, once it has had the time to settle.
+    pub fn time_to_recover(&self) -> Nanos {
+        self.oracle.recovery.max(self.schedule.wait.startup)
+    }
+}
