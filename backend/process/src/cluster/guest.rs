@@ -17,7 +17,6 @@ use chaos_run::world::WorldKind;
 use std::io;
 use std::rc::Rc;
 use std::sync::Arc;
-use tokio::time::timeout;
 
 /// The cluster of an exact run.
 pub struct Guest {
@@ -127,14 +126,8 @@ impl Guest {
 
 async fn boot_warm(cluster: &mut Cluster) -> Result<Option<Served>, String> {
     let served = boot::boot(cluster).await?;
-    let (site, launcher) = (cluster.context.site.clone(), cluster.context.launcher.clone());
-    if served.is_some() && !site.spec.is_scripted {
-        let software = launcher.software();
-        cluster
-            .until(timeout(software.habits().boot_timeout.into(), software.warm_up(&site)), |_| {
-                false
-            })
-            .await?;
+    if served.is_some() && !cluster.context.site.spec.is_scripted {
+        boot::warm_up(cluster).await?;
     }
     Ok(served)
 }
@@ -158,6 +151,6 @@ async fn adopt(
     if probing.adapts_timeouts || probing.creates_keys {
         return boot::probe(cluster, cluster.now(), Some(booted.writes)).await;
     }
-    boot::settle(cluster)?;
+    boot::flush_disks(cluster)?;
     Ok(Some(Served { sessions, ..booted }))
 }

@@ -22,7 +22,6 @@ use chaos_property::Execution;
 use chaos_run::driver::{self, Alarm, Command, Driver};
 use std::future::poll_fn;
 use std::io;
-use std::pin::pin;
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -173,23 +172,6 @@ impl Cluster {
             self.context.read_assertions();
         }
         self.context.events.drain().into_iter().try_for_each(|event| self.handle(event))
-    }
-
-    /// Handles events until the work is done, or until the cluster makes it pointless.
-    pub(super) async fn until<T>(
-        &mut self,
-        work: impl Future<Output = T>,
-        is_pointless: impl Fn(&Cluster) -> bool,
-    ) -> Result<Option<T>, String> {
-        let mut work = pin!(work);
-        while !is_pointless(self) {
-            tokio::select! {
-                biased;
-                done = &mut work => return Ok(Some(done)),
-                stepped = self.step() => stepped?,
-            }
-        }
-        Ok(None)
     }
 
     fn fire(&mut self, at: Nanos, timer: Timer) -> Result<(), String> {

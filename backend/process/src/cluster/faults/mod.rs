@@ -45,8 +45,14 @@ pub(super) struct Faults {
 }
 
 impl Faults {
-    pub(super) fn startup(&self) -> &[FaultRecord] {
-        &self.startup
+    /// When the faults of the boot were over, or zero if it had none.
+    pub(super) fn end_of_startup(&self) -> Nanos {
+        self.startup.iter().filter_map(|fault| fault.ended).max().unwrap_or_default()
+    }
+
+    /// Whether a fault was applied during the boot. A cluster that does not serve then has failed to recover from it.
+    pub(super) fn have_hit_boot(&self) -> bool {
+        self.startup.iter().any(|fault| fault.applied.is_some())
     }
 
     pub(super) fn record_startup(&mut self, records: Vec<FaultRecord>) {

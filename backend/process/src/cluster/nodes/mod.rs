@@ -81,6 +81,11 @@ impl Nodes {
         self.all.iter()
     }
 
+    /// The number of nodes that listen on a TCP port.
+    pub(super) fn listening(&self) -> usize {
+        self.iter().filter(|node| node.listens()).count()
+    }
+
     /// Grows with each start of a node, and with each kill or known exit.
     pub(super) fn changes(&self) -> u64 {
         let of =

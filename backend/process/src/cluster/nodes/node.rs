@@ -5,6 +5,7 @@ use super::dns::{NameServer, Stopped};
 use super::log::Log;
 use super::service::{Exit, Service, is_fatal};
 use super::shutdown::Shutdown;
+use crate::sockets::listeners;
 use crate::{NodeProcess, Signalled};
 use chaos_node::{Nanos, NodeId};
 use chaos_plan::crash_reports::{CrashScanner, first_error, without_colours};
@@ -14,6 +15,7 @@ use chaos_plan::plan::ClusterSpec;
 use chaos_property::{Crash, NodeRecord};
 use std::collections::BTreeSet;
 use std::io;
+use std::net::SocketAddr;
 use std::rc::{Rc, Weak};
 
 /// How many bytes of a crashed node's standard error are kept as its last words.
@@ -269,6 +271,16 @@ impl Node {
     /// The ids of the processes that the tester started, without those that they started.
     pub fn leaders(&self) -> Vec<i32> {
         self.processes.iter().map(|process| process.id() as i32).collect()
+    }
+
+    /// The TCP addresses that are listened on in the network of the node's first process.
+    pub fn listeners(&self) -> BTreeSet<SocketAddr> {
+        self.leaders().first().copied().map_or_default(listeners)
+    }
+
+    /// Whether any process that the tester started for this node has a TCP listener in its network.
+    pub fn listens(&self) -> bool {
+        self.leaders().into_iter().any(|pid| !listeners(pid).is_empty())
     }
 
     fn signal(&self, signal: impl Fn(&NodeProcess) -> Signalled) -> Signalled {

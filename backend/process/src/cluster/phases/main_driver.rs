@@ -5,6 +5,7 @@
 //! assertion, so only its traffic distinguishes an endless driver from one that hangs.
 
 use super::template;
+use super::wait::Limit;
 use crate::antithesis::quiet::{CheckWindow, QuietRequests, Unfinished};
 use crate::cluster::services::inspect::service;
 use crate::cluster::state::Cluster;
@@ -13,7 +14,6 @@ use chaos_node::{Nanos, NodeId};
 use chaos_plan::facts::notes::{CommandEnd, CommandResult, Note};
 use chaos_plan::plan::Plan;
 use chaos_plan::plan::template::{COMMAND_TIMEOUT, CommandKind, Template};
-use tokio::time::sleep;
 
 /// The connections of `first_` may send so many TCP segments while they close.
 const CLOSING_SEGMENTS: u64 = 3;
@@ -80,10 +80,11 @@ pub(super) async fn await_checks(cluster: &mut Cluster, plan: &Plan) -> Result<(
             Some(service) if earlier.last_check().is_some() => service.begin_driving(),
             _ => continue,
         }
-        let is_over = |cluster: &Cluster| cluster.has_crashed() || cluster.nodes[node].is_over();
-        cluster.until(sleep(left.min(limit).into()), is_over).await?;
+        let has_exited = |cluster: &Cluster| cluster.nodes[node].is_over();
+        cluster.wait(Limit::Time(left.min(limit)), has_exited).await?;
         if let Some(unfinished) = await_check(cluster, node, limit, false).await?
-            && !is_over(cluster)
+            && !cluster.has_crashed()
+            && !has_exited(cluster)
         {
             cluster.inconclusive(unfinished.reason(&plan.target.names().of(node)));
         }
@@ -106,11 +107,12 @@ async fn await_check(
         }
         requests(cluster, node)?.unfinished(CheckWindow { began, now: cluster.now(), expects_exit })
     };
-    let is_over = |cluster: &Cluster| cluster.has_crashed() || unfinished(cluster).is_none();
+    let is_finished = |cluster: &Cluster| unfinished(cluster).is_none();
     if let Some(request) = requests(cluster, node).and_then(QuietRequests::last_check)
-        && !is_over(cluster)
+        && !cluster.has_crashed()
+        && !is_finished(cluster)
     {
-        cluster.until(sleep((request + limit).saturating_sub(began).into()), is_over).await?;
+        cluster.wait(Limit::Time((request + limit).saturating_sub(began)), is_finished).await?;
         cluster.context.read_assertions();
     }
     Ok(unfinished(cluster))
@@ -171,11 +173,10 @@ async fn await_exits(
             }
         }
         // A failed assertion does not end the wait, because it may be accepted and precede another one.
-        let is_over = |cluster: &Cluster| {
-            cluster.has_crashed() || !drivers.iter().any(|driver| driver.is_awaited(cluster))
-        };
-        if !plan.oracle.checks.is_empty() && !is_over(cluster) {
-            cluster.until(sleep((plan.load.policy.timeouts.operation / 2).into()), is_over).await?;
+        let have_exited =
+            |cluster: &Cluster| !drivers.iter().any(|driver| driver.is_awaited(cluster));
+        if !plan.oracle.checks.is_empty() && !cluster.has_crashed() && !have_exited(cluster) {
+            cluster.wait(Limit::Time(plan.load.policy.timeouts.operation / 2), have_exited).await?;
         }
     }
     Ok(())

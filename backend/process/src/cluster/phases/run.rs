@@ -5,9 +5,10 @@ use super::probe::{Prober, Served};
 use super::sampler::Sampler;
 use super::suspects;
 use super::transport::Transport;
-use super::{ending, main_driver, suite, template};
+use super::{ending, main_driver, suite};
 use crate::cluster::context::{Context, News, Timer};
 use crate::cluster::faults::watch_points;
+use crate::cluster::nodes::Node;
 use crate::cluster::state::Cluster;
 use chaos_backend_events::Tasks;
 use chaos_client::Attempt;
@@ -491,7 +492,7 @@ impl Run<'_, '_> {
                     continue;
                 }
                 Command::FindListener(node) => {
-                    if template::listens(&self.cluster.nodes[node]) {
+                    if self.cluster.nodes[node].listens() {
                         self.driver.on(now, Event::Listening(node));
                     }
                     continue;
@@ -535,7 +536,7 @@ impl Run<'_, '_> {
         self.hangs = failures.hangs();
         // After a fault it may rightly wait for a node, which a control decides.
         let is_broken = failures.is_broken() || (self.hangs > 0 && !self.has_injected);
-        if is_broken && serving.all(template::listens) {
+        if is_broken && serving.all(Node::listens) {
             self.broken_reader =
                 failures.diagnostic().zip(failures.last().map(ToString::to_string));
             self.has_ended |= failures.is_hopeless();

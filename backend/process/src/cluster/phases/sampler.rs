@@ -1,8 +1,8 @@
 //! Takes the samples that the driver asks for after the faults. The driver decides when, and how often.
 
-use super::{suite, template};
+use super::suite;
 use crate::cluster::commands::Finished;
-use crate::cluster::nodes::{self, Service};
+use crate::cluster::nodes::{self, Node, Service};
 use crate::cluster::services::inspect::{self, service};
 use crate::cluster::state::Cluster;
 use chaos_check::check::{HEALTHY, UNHEALTHY};
@@ -137,8 +137,8 @@ impl Sampler {
 }
 
 fn listeners(cluster: &Cluster) -> Vec<Sample> {
-    let result = |node| {
-        if template::listens(node) { Ok(()) } else { Err("it listens on no port".to_owned()) }
+    let result = |node: &Node| {
+        if node.listens() { Ok(()) } else { Err("it listens on no port".to_owned()) }
     };
     cluster.nodes.iter().map(|node| Sample::new(Probe::Listens, node.id, result(node))).collect()
 }

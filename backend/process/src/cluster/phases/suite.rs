@@ -1,6 +1,6 @@
 //! Runs the project's own tests twice before the faults, and samples them after the faults.
 
-use super::template;
+use super::{suspects, template};
 use crate::cluster::commands::{Finished, SuiteBaseline};
 use crate::cluster::state::Cluster;
 use chaos_node::{Nanos, NodeId, Rng};
@@ -10,7 +10,6 @@ use chaos_plan::facts::probe::{Outcome, Probe, Sample, Samples};
 use chaos_plan::plan::Plan;
 use chaos_plan::plan::template::{CommandKind, TestCommand};
 use std::collections::{BTreeMap, BTreeSet};
-use tokio::time::sleep;
 
 /// Faults reach all tests of a suite that takes less.
 const SLOW: Nanos = Nanos::from_secs(4);
@@ -21,7 +20,7 @@ pub(super) async fn record(cluster: &mut Cluster, command: &TestCommand) -> Resu
     for which in ["", " when it runs a second time"] {
         let began = cluster.now();
         let finished = template::execute(cluster, command, &BTreeMap::new()).await?;
-        template::exited_early(cluster).map_or(Ok(()), Err)?;
+        suspects::check_exits(cluster)?;
         took = took.max(cluster.now() - began);
         let named = |outcome| with(outcome, &finished).cloned();
         excluded.extend(named(TestOutcome::Failed));
@@ -57,7 +56,7 @@ pub(super) async fn start_early(cluster: &mut Cluster, plan: &Plan) -> Result<()
         None,
     )?;
     let lead = Rng::stream(plan.id.seed, "suite").time(Nanos::ZERO..=took - SLOW);
-    cluster.until(sleep(lead.into()), |_| false).await.map(drop)
+    cluster.sleep(lead).await
 }
 
 /// Executes the suite once. None if its container has crashed, which is the finding.

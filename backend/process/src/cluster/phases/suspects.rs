@@ -1,7 +1,5 @@
 //! Names the nodes that may be why a cluster does not serve. Clients often see only the error of a proxy.
 
-use super::slow_start::is_awaited;
-use super::template::listens;
 use crate::cluster::nodes::Node;
 use crate::cluster::state::Cluster;
 use chaos_node::Nanos;
@@ -11,6 +9,16 @@ use chaos_run::driver::Driver;
 
 /// How much of a log is quoted. Lines stay whole, because a part of a secret would not be hidden.
 const LINES: usize = 2;
+/// The name of each command of `setup`, which marks that command's lines in the log of its node.
+pub(super) const SETUP_COMMAND: &str = "the command";
+
+/// Fails if a node has crashed. It is meant for the time before the setup is complete.
+pub(super) fn check_exits(cluster: &Cluster) -> Result<(), String> {
+    let Some(node) = cluster.nodes.iter().find(|node| node.crashed().is_some()) else {
+        return Ok(());
+    };
+    Err(format!("{} exited before the setup was complete{}", node.id, node.log_end()))
+}
 
 /// Records each node that has exited, does not listen, or has an error near the end of its log.
 pub(super) fn report(cluster: &mut Cluster) {
@@ -46,18 +54,18 @@ fn symptom(cluster: &Cluster, node: &Node, last_success: Nanos) -> Option<String
         return None;
     }
     // The output of a step of `setup` is in the reason already.
-    let of_setup = format!("[{}]", super::setup::COMMAND);
+    let of_setup = format!("[{}]", SETUP_COMMAND);
     let counts = |line: &&str| !line.trim().is_empty() && !line.starts_with(&of_setup);
     let lines: Vec<_> = log.lines().filter(counts).collect();
     let recent = log.lines().rev().take(node.output.lines_since(last_success)).filter(counts);
     let older = lines.len() - recent.count();
     let error = (older..lines.len()).rfind(|index| first_error(lines[*index], &[]).is_some());
-    let needs_port = service
-        .map_or_else(|| is_awaited(cluster, node), |service| !service.baseline.ports.is_empty());
+    let needs_port =
+        service.map_or_else(|| cluster.needs(node), |service| !service.baseline.ports.is_empty());
     let quote = |index: usize| format!("`{}`", without_colours(lines[index]).trim());
     let state = match node.crashed() {
         Some(crash) if crash.status != STILL_RUNNING => format!("exited ({})", crash.status),
-        _ if needs_port && !listens(node) => "listens on no TCP port".to_owned(),
+        _ if needs_port && !node.listens() => "listens on no TCP port".to_owned(),
         // The last lines of a node that runs on say nothing about its error.
         None => return error.map(|index| format!("logged an error: {}", quote(index))),
         Some(_) => "logged an error".to_owned(),

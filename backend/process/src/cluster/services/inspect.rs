@@ -3,7 +3,7 @@
 use crate::cluster::context::Context;
 use crate::cluster::nodes::{Node, Nodes, Service};
 use crate::family::family;
-use crate::sockets::{Connection, connections, listeners, own_listeners};
+use crate::sockets::{Connection, connections, own_listeners};
 use crate::stat::program;
 use chaos_node::Nanos;
 use std::collections::BTreeSet;
@@ -56,7 +56,7 @@ fn addresses(node: &Node) -> BTreeSet<SocketAddr> {
     if service(node).lifecycle.is_sidecar {
         return own_listeners(&node.processes());
     }
-    node.leaders().first().copied().map(listeners).unwrap_or_default()
+    node.listeners()
 }
 
 /// The fixed ports on which other nodes can reach it.
