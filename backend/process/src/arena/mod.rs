@@ -1,380 +1,101 @@
-//! Places for clusters, each for one run at a time.
-//!
-//! To make the network of a cluster costs milliseconds, and the kernel needs a while to remove it
-//! again. So each network is used over and over: an [`Arena`] is a lease of one of the [`Slot`]s
-//! that [`Arenas`] keeps.
+//! An arena: the network, the directories and the processes of one cluster, which one run leases from the [`pool`].
 
-use crate::account::Account;
-use crate::fork_server::Forking;
+mod pool;
+
+pub use pool::{ArenaError, Arenas};
+
 use crate::host::true_time;
-use crate::namespaces::{NamespaceThread, Netns, own_network};
-use crate::node::{Base, Body, Confinement, NodeCommand, NodeProcess, start};
+use crate::namespaces::{Netns, own_network};
+use crate::node::{Body, Confinement, NodeCommand, NodeProcess, start};
 use crate::rewiring::Rewiring;
-use crate::stderr::StderrThread;
-use crate::view::{Layout, View, Visible};
-use crate::volumes::share_mounts;
-use crate::wire;
-use chaos_backend_switch::addresses::{
-    Addresses, Fixed, LocalPorts, MOST_NODES, MOST_SLOTS, Ports, collides, on_loopback, on_wire,
-};
+use crate::view::View;
+use chaos_backend_switch::addresses::{Addresses, Ports, on_loopback, on_wire};
 use chaos_backend_switch::middlebox::{Middlebox, SharedLocalhost};
-use chaos_backend_switch::relay::{RelayThread, Relays};
+use chaos_backend_switch::relay::Relays;
 use chaos_backend_switch::rtnl::Rtnl;
-use chaos_backend_switch::switch::{Port, SharedLinks, Switch};
-use chaos_backend_sys::isolate::protect_host;
 use chaos_network::{Endpoint, Links};
 use chaos_node::{Nanos, NodeId, Options};
 use chaos_os::sync::lock;
 use chaos_plan::facts::capture::Capture;
 use chaos_plan::facts::written::Written;
-use chaos_plan::plan::TargetPlan;
-use chaos_property::Execution;
 use chaos_system::Place;
-use nix::mount::{MsFlags, mount};
+use pool::{Network, Pool, Slot};
 use socket2::{Domain, Protocol, Socket, Type};
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr, TcpStream};
 use std::os::unix::fs::chown;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicU32, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::{fs, io, thread};
 use tokio::sync::oneshot;
 
-/// A pool of arenas. Cloning it is cheap.
-#[derive(Clone, Debug)]
-pub struct Arenas {
-    pool: Arc<Pool>,
-}
-
-/// The place of one cluster for one run. Dropping it kills the nodes, loses all frames under way,
-/// removes the nodes' files and makes room for the next run. That takes some milliseconds.
+/// The lease of a cluster's network and directories for one run. Dropping it kills the nodes, discards the frames in
+/// flight, removes the nodes' files and returns the network to the pool. That takes some milliseconds.
 #[derive(Debug)]
 pub struct Arena {
     pool: Arc<Pool>,
-    /// There until the drop.
+    /// `None` only while the arena is being dropped.
     slot: Option<Slot>,
     epoch: Nanos,
     ports: Ports,
     relays: Option<Relays>,
+    /// All processes that were started here, so that the drop can kill them.
     bodies: Mutex<Vec<Arc<Body>>>,
     rewiring: Mutex<Rewiring>,
     /// The file that clients see as `/etc/hosts`. Each node has a copy.
     hosts: OnceLock<PathBuf>,
-    /// The nodes that run in the network of another one, each with that node.
+    /// Maps each sidecar to the node in whose network it runs.
     sidecars: BTreeMap<NodeId, NodeId>,
     view: Option<View>,
 }
 
-/// Why there is no arena.
-#[derive(Debug, thiserror::Error)]
-pub enum ArenaError {
-    #[error("a cluster has 1 to {MOST_NODES} nodes, not {0}")]
-    Nodes(u16),
-    #[error("at most {MOST_SLOTS} clusters can run at once")]
-    Full,
-    #[error(
-        "cannot {0}: too many open files; raise the limit (`ulimit -n`) or run fewer clusters at \
-         once"
-    )]
-    Files(String),
-    #[error("cannot {what}: {source}")]
-    System { what: String, source: io::Error },
-}
-
-/// What all arenas share.
-#[derive(Debug)]
-struct Pool {
-    network: Network,
-    forking: Mutex<Forking>,
-    launcher: NamespaceThread,
-    stderr: Arc<StderrThread>,
-    slots: Mutex<Slots>,
-    runs: AtomicU32,
-    /// Set if each run gets a private view of the host's files.
-    views: OnceLock<(Arc<Layout>, Visible)>,
-    /// The user who has started chaos, unless that is root.
-    caller: OnceLock<Account>,
-    /// Dropped last: it removes the nodes' files.
-    base: Arc<Base>,
-}
-
-/// What carries messages between nodes.
-#[derive(Debug)]
-enum Network {
-    Wired { home: Arc<Netns>, switch: Switch },
-    Relayed { thread: RelayThread, why: String },
-}
-
-/// The network of one cluster, and its place among the others.
-#[derive(Debug)]
-struct Slot {
-    number: u8,
-    nodes: u16,
-    fixed: Fixed,
-    local: LocalPorts,
-    /// The namespace of client programs, if they need the localhost of the nodes.
-    programs: Option<Arc<Netns>>,
-    /// The namespace of each node, n1 first; empty on loopback.
-    homes: Vec<Arc<Netns>>,
-    links: Arc<SharedLinks>,
-}
-
-#[derive(Debug, Default)]
-struct Slots {
-    free: Vec<Slot>,
-    made: usize,
-}
-
-impl Arenas {
-    /// `loopback` is the reason for using the loopback device, if there are no namespaces.
-    pub(crate) fn new(base: Base, loopback: Option<String>) -> io::Result<Arenas> {
-        let pids = base.home.is_some().then(|| base.watchdog.namespace()).transpose()?;
-        let network = match &base.home {
-            Some(home) => Network::Wired { home: home.clone(), switch: Switch::start()? },
-            None => {
-                let why = loopback.unwrap_or_default();
-                Network::Relayed { thread: RelayThread::start()?, why }
-            }
-        };
-        let (launcher, stderr) = (NamespaceThread::start(pids)?, StderrThread::start()?);
-        let (slots, runs, base) = (Mutex::default(), AtomicU32::new(0), Arc::new(base));
-        let (forking, views, caller) = (Mutex::default(), OnceLock::new(), OnceLock::new());
-        let pool = Pool { network, forking, launcher, stderr, slots, runs, views, caller, base };
-        Ok(Arenas { pool: Arc::new(pool) })
-    }
-
-    /// Lets a [fork server](crate::fork_server) start the nodes that this program hosts.
-    #[must_use]
-    pub fn with_fork_server(self) -> Arenas {
-        *lock(&self.pool.forking) = Forking::Wanted;
-        self
-    }
-
-    /// The folder of all nodes' files.
-    pub fn files(&self) -> &Path {
-        &self.pool.base.files
-    }
-
-    /// Lets tests run as this user.
-    #[must_use]
-    pub fn with_user(self, caller: Option<Account>) -> Arenas {
-        if let Some(caller) = caller {
-            self.pool.caller.get_or_init(|| caller);
-        }
-        self
-    }
-
-    /// Keeps each later run from changing the host or reaching its sockets.
-    ///
-    /// # Errors
-    /// If the kernel cannot mount a view.
-    pub fn protect_host(&self, visible: Visible) -> io::Result<()> {
-        let Base { memory, files, scratch, .. } = &*self.pool.base;
-        let memory = memory.ok_or(io::ErrorKind::Unsupported)?;
-        // chaos mounts some files of a run after its view exists.
-        if files != memory {
-            mount(Some(files), files, None::<&str>, MsFlags::MS_BIND, None::<&str>)?;
-        }
-        share_mounts(files)?;
-        let layout = Layout::of_host(&visible, &[memory, files], scratch)?;
-        self.pool.launcher.run(protect_host)?;
-        self.pool.views.get_or_init(|| (Arc::new(layout), visible));
-        Ok(())
-    }
-
-    /// What the views of runs have, if runs get views.
-    pub(crate) fn layout(&self) -> Option<&Layout> {
-        self.pool.views.get().map(|(layout, _)| &**layout)
-    }
-
-    /// See [`Visible::explain`].
-    pub(crate) fn name_hidden_path(&self, target: &TargetPlan, execution: &mut Execution) {
-        if let Some((_, visible)) = self.pool.views.get() {
-            visible.explain(target, execution);
-        }
-    }
-
-    /// Why nodes share the loopback device, if they do.
-    pub fn loopback(&self) -> Option<&str> {
-        match &self.pool.network {
-            Network::Wired { .. } => None,
-            Network::Relayed { why, .. } => Some(why),
-        }
-    }
-
-    /// An arena for a cluster with these links, whose last endpoint is the clients'. Blocks for
-    /// some milliseconds if its network is to be made.
-    ///
-    /// # Errors
-    /// If there is no cluster of that size, the kernel refuses to make one more, or the nodes'
-    /// folders cannot be made.
-    pub fn acquire(&self, links: Links) -> Result<Arena, ArenaError> {
-        self.acquire_with(links, Fixed::new(), LocalPorts::new())
-    }
-
-    /// The same for nodes with fixed addresses, or with ports on localhost.
-    pub(crate) fn acquire_with(
-        &self,
-        links: Links,
-        fixed: Fixed,
-        local: LocalPorts,
-    ) -> Result<Arena, ArenaError> {
-        let pool = self.pool.clone();
-        let slot = pool.take(links.clients().0, fixed, local)?;
-        let ports = Ports::of_run(pool.runs.fetch_add(1, Ordering::Relaxed));
+impl Arena {
+    /// Prepares a slot of the pool for one run.
+    fn lease(pool: Arc<Pool>, slot: Slot, ports: Ports, links: Links) -> Result<Arena, ArenaError> {
         let prepared = pool.make_folders(&slot);
         let epoch = slot.links.open(links);
         if !slot.local.is_empty() {
-            let localhost = SharedLocalhost::new(slot.number, slot.nodes, &slot.local);
-            slot.links.share_localhost(localhost);
+            slot.links.share_localhost(SharedLocalhost::new(slot.number, slot.nodes, &slot.local));
         }
-        let (bodies, hosts) = (Mutex::default(), OnceLock::new());
-        let rewiring = Mutex::new(Rewiring::new(slot.number, slot.nodes, slot.fixed.clone()));
-        // From here on, whatever fails: the drop gives the slot back.
         let mut arena = Arena {
             pool,
+            rewiring: Mutex::new(Rewiring::new(slot.number, slot.nodes, slot.fixed.clone())),
             slot: Some(slot),
             epoch,
             ports,
             relays: None,
-            bodies,
-            rewiring,
-            hosts,
+            bodies: Mutex::default(),
+            hosts: OnceLock::new(),
             sidecars: BTreeMap::new(),
             view: None,
         };
+        // Errors are returned only now, so that dropping the arena gives the slot back.
         prepared.map_err(ArenaError::system("make the nodes' folders"))?;
         arena.relays = arena.relay().map_err(ArenaError::system("relay between nodes"))?;
         Ok(arena)
     }
-}
 
-impl Pool {
-    /// A free slot for a cluster of this size, or a new one.
-    fn take(&self, nodes: u16, fixed: Fixed, local: LocalPorts) -> Result<Slot, ArenaError> {
-        if !(1..=MOST_NODES).contains(&nodes) {
-            return Err(ArenaError::Nodes(nodes));
-        }
-        let number =
-            {
-                let mut slots = self.slots();
-                if let Some(free) = slots.free.iter().rposition(|slot| {
-                    slot.nodes == nodes && slot.fixed == fixed && slot.local == local
-                }) {
-                    let slot = slots.free.swap_remove(free);
-                    drop(slots);
-                    return self.reuse(slot).map_err(ArenaError::system("renew a network"));
-                }
-                let mut unused = (0..=u8::MAX).skip(slots.made);
-                let number = unused.find(|it| !collides(*it, &fixed)).ok_or(ArenaError::Full)?;
-                slots.made = usize::from(number) + 1;
-                number
-            };
-        let what = format!("make a network for {nodes} nodes");
-        self.make(number, nodes, fixed, local, Arc::default()).map_err(ArenaError::system(what))
-    }
-
-    /// A cluster on localhost gets new namespaces. The connections of the last run outlive their processes, and would
-    /// keep a program without `SO_REUSEADDR` from its port.
-    fn reuse(&self, slot: Slot) -> io::Result<Slot> {
-        if slot.local.is_empty() {
-            return Ok(slot);
-        }
-        let Slot { number, nodes, fixed, local, links, .. } = slot;
-        self.launcher.run(move || wire::remove_clients(number))?;
-        self.make(number, nodes, fixed, local, links)
-    }
-
-    fn make(
-        &self,
-        number: u8,
-        nodes: u16,
-        fixed: Fixed,
-        local: LocalPorts,
-        links: Arc<SharedLinks>,
-    ) -> io::Result<Slot> {
-        let (mut homes, mut programs) = (Vec::new(), None);
-        if let Network::Wired { home, switch } = &self.network {
-            let (home, aliases, ports) = (home.clone(), fixed.clone(), local.clone());
-            let (wires, rtnl) =
-                self.launcher.run(move || wire::lay(number, nodes, &aliases, &ports, &home))?;
-            let port = Port {
-                slot: number,
-                nodes,
-                fixed: fixed.clone(),
-                local: local.clone(),
-                tap: Arc::new(wires.tap),
-                loopbacks: wires.loopbacks,
-                links: links.clone(),
-            };
-            switch.plug(port, rtnl)?;
-            (homes, programs) = (wires.nodes, wires.programs);
-        }
-        Ok(Slot { number, nodes, fixed, local, programs, homes, links })
-    }
-
-    fn slots(&self) -> MutexGuard<'_, Slots> {
-        self.slots.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// The folder of all files of a slot.
-    fn folder(&self, slot: u8) -> PathBuf {
-        self.base.files.join(format!("cluster-{slot}"))
-    }
-
-    /// The folder that the nodes of a cluster share.
-    fn drive(&self, slot: u8) -> PathBuf {
-        self.folder(slot).join("drive")
-    }
-
-    /// The folder that all runs share.
-    fn shared(&self) -> PathBuf {
-        self.base.files.join("shared")
-    }
-
-    /// Makes an empty folder for each node, and one for all of them.
-    fn make_folders(&self, slot: &Slot) -> io::Result<()> {
-        self.wipe(slot.number)?;
-        fs::create_dir_all(self.shared())?;
-        let folder = self.folder(slot.number);
-        fs::create_dir_all(self.drive(slot.number))?;
-        (1..=slot.nodes)
-            .map(NodeId)
-            .try_for_each(|n| fs::create_dir_all(folder.join(n.to_string())))
-    }
-
-    fn wipe(&self, slot: u8) -> io::Result<()> {
-        match fs::remove_dir_all(self.folder(slot)) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
-            _ => Ok(()),
-        }
-    }
-}
-
-impl Arena {
     /// When the arena was acquired, by the machine's monotonic clock.
     pub fn epoch(&self) -> Nanos {
         self.epoch
     }
 
-    /// True time since the epoch.
+    /// The time since the epoch, by the tester's clock, which no fault affects.
     pub fn now(&self) -> Nanos {
         true_time().saturating_sub(self.epoch)
     }
 
-    /// Works on the links between two messages, given the time since the epoch. The network of the
-    /// whole cluster waits for it.
+    /// Calls `work` with the links and the time since the epoch. The switch forwards no frame of this cluster meanwhile.
     pub fn with_links<R>(&self, work: impl FnOnce(&mut Links, Nanos) -> R) -> R {
         self.slot().links.with(work)
     }
 
-    /// The same for work on the totals of the links, which first get what the kernel has carried.
+    /// Like [`Arena::with_links`], but first adds the traffic that the kernel has forwarded to the links' counters.
     pub fn with_traffic<R>(&self, work: impl FnOnce(&mut Links) -> R) -> R {
         self.slot().links.with_traffic(work)
     }
 
-    /// The same for what changes frames.
+    /// Like [`Arena::with_links`], for the middlebox, which rewrites frames.
     pub(crate) fn with_middlebox<R>(&self, work: impl FnOnce(&mut Middlebox) -> R) -> R {
         self.slot().links.with_middlebox(work)
     }
@@ -388,14 +109,12 @@ impl Arena {
         self.slot().links.swap_capture(None).unwrap_or_default()
     }
 
-    /// Frames of this run that the tester lost against the rules of the links, because a queue was
-    /// full.
+    /// The number of frames that were dropped because a queue was full, and not because of a fault.
     pub fn lost(&self) -> u64 {
         self.slot().links.lost()
     }
 
-    /// By how much frames of this run were late at most since the last call, because the tester waited for
-    /// a processor.
+    /// The longest unplanned delay of a frame since the last call. Frames are late when the tester waits for a CPU.
     pub fn take_late(&self) -> Nanos {
         self.slot().links.take_late()
     }
@@ -405,7 +124,7 @@ impl Arena {
         self.slot().links.take_stalled()
     }
 
-    /// Where a node listens and reaches the others. They hold until the arena is dropped.
+    /// The addresses at which a node listens and reaches its peers. They are valid until the arena is dropped.
     ///
     /// # Panics
     /// If there is no such node; so do all functions here that take one.
@@ -420,7 +139,7 @@ impl Arena {
         }
     }
 
-    /// The places of all nodes for software that was not written for chaos, n1 first.
+    /// The addresses and directories of each node, n1 first, for software that was not written for chaos.
     pub fn places(&self, options: &Options) -> Vec<Place> {
         let nodes: Vec<NodeId> = (1..=self.slot().nodes).map(NodeId).collect();
         let addresses: Vec<Ipv4Addr> = nodes.iter().map(|node| self.address(*node)).collect();
@@ -455,7 +174,7 @@ impl Arena {
         &self.pool.base.files
     }
 
-    /// Gives the processes of this run a private view of the host's files, if the pool protects those.
+    /// Gives the processes of this run a private view of the host's files, if the pool [protects the host](Arenas::protect_host).
     pub(crate) async fn create_view(&mut self) -> io::Result<()> {
         let Some((layout, _)) = self.pool.views.get() else { return Ok(()) };
         let (layout, (created, view)) = (layout.clone(), oneshot::channel());
@@ -470,7 +189,7 @@ impl Arena {
         self.view.as_ref().map(View::written).unwrap_or_default()
     }
 
-    /// Where chaos finds what this run's processes have at an absolute path.
+    /// Translates an absolute path in the run's view into a path that chaos itself can open.
     pub(crate) fn locate(&self, path: &Path) -> PathBuf {
         self.view.as_ref().map_or_else(|| path.to_owned(), |view| view.locate(path))
     }
@@ -487,7 +206,7 @@ impl Arena {
         Confinement { hosts, view: self.view.clone(), caller: self.pool.caller.get().cloned() }
     }
 
-    /// The node's files: empty when the arena is acquired, kept when the node is killed.
+    /// The node's data directory. It is empty when the arena is acquired, and survives a kill of the node.
     pub fn data_dir(&self, node: NodeId) -> PathBuf {
         self.pool.folder(self.slot().number).join(self.known(node).to_string())
     }
@@ -525,7 +244,7 @@ impl Arena {
         self.hosts.get().map(|path| path.with_extension(node.to_string()))
     }
 
-    /// Does some work in the network of a node. Sockets that it opens stay there.
+    /// Calls `work` in the network namespace of a node. Sockets that it opens stay in that namespace.
     pub(crate) fn in_network<R: Send + 'static>(
         &self,
         node: Endpoint,
@@ -544,13 +263,13 @@ impl Arena {
 
     fn rtnl(&self, end: Endpoint) -> io::Result<Rtnl<'static>> {
         if end.0 == self.slot().nodes {
-            // That thread is at home in the network of the clients.
+            // The namespace thread is in the clients' network unless it is told otherwise.
             return self.pool.launcher.run(Rtnl::open);
         }
         self.in_network(end, Rtnl::open)
     }
 
-    /// Lets a node start in the network of another one. Its own stays empty.
+    /// Lets a sidecar start in the network of its owner. The sidecar's own namespace stays unused.
     pub(crate) fn share_network(&mut self, sidecar: NodeId, owner: NodeId) {
         self.sidecars.insert(sidecar, owner);
     }
@@ -575,7 +294,7 @@ impl Arena {
         lock(&self.rewiring).add_default_route(Endpoint::of(node), &|it| self.rtnl(it))
     }
 
-    /// Gives a node without a fixed address another one. Clients still reach it at its first.
+    /// Gives a new IP address to a node that has no fixed one. Clients still reach the node at its first address.
     pub(crate) fn renumber(&self, node: NodeId) -> io::Result<Ipv4Addr> {
         let (end, first) = (Endpoint::of(node), self.address(node));
         let new = lock(&self.rewiring).renumber(end, &|it| self.rtnl(it))?;
@@ -583,7 +302,7 @@ impl Arena {
         Ok(new)
     }
 
-    /// The address at which other nodes reach it now.
+    /// The address at which other nodes reach this node now.
     pub(crate) fn present_address(&self, node: NodeId) -> Ipv4Addr {
         let fixed = self.slot().fixed.iter().find(|it| it.0 == node);
         fixed.map_or_else(|| lock(&self.rewiring).address(Endpoint::of(node)), |it| it.1)
@@ -604,7 +323,7 @@ impl Arena {
             }
             None => self.exec(node, command.clone(), folder)?,
         };
-        self.bodies().push(process.body());
+        lock(&self.bodies).push(process.body());
         Ok(process)
     }
 
@@ -631,7 +350,7 @@ impl Arena {
         self.spawn_in(self.slot().programs.clone(), command)
     }
 
-    /// Makes a network with only a loopback device, and does some work in it.
+    /// Creates a network namespace with only a loopback device, and calls `work` in it.
     pub(crate) fn new_network<R: Send + 'static>(
         &self,
         work: impl FnOnce() -> io::Result<R> + Send + 'static,
@@ -644,7 +363,7 @@ impl Arena {
         })
     }
 
-    /// Starts a client in such a network, or else in that of all clients.
+    /// Starts a client in the given network namespace, or else in that of all clients.
     pub(crate) fn spawn_in(
         &self,
         network: Option<Arc<Netns>>,
@@ -660,7 +379,7 @@ impl Arena {
             network.and(pool.base.home.as_ref()).map_or(Ok(()), |home| home.enter())?;
             process
         })?;
-        self.bodies().push(process.body());
+        lock(&self.bodies).push(process.body());
         Ok(process)
     }
 
@@ -695,10 +414,6 @@ impl Arena {
     fn slot(&self) -> &Slot {
         self.slot.as_ref().expect("an arena has its slot until it is dropped")
     }
-
-    fn bodies(&self) -> MutexGuard<'_, Vec<Arc<Body>>> {
-        self.bodies.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 fn index(node: NodeId) -> usize {
@@ -711,25 +426,16 @@ impl Drop for Arena {
         let Some(slot) = self.slot.take() else { return };
         slot.links.close();
         self.relays = None;
-        let bodies = std::mem::take(&mut *self.bodies());
-        // All at once, and only then one after the other: each death takes the kernel a while.
+        let bodies = std::mem::take(&mut *lock(&self.bodies));
+        // Signal all processes before waiting for any, because each exit takes the kernel a while.
         bodies.iter().for_each(|body| body.strike());
         for body in &bodies {
             body.kill();
         }
         // If this fails, the next run of the slot tries again, and reports the error.
         let _ = self.pool.wipe(slot.number);
-        self.pool.slots().free.extend(is_restored.then_some(slot));
-    }
-}
-
-impl ArenaError {
-    /// For `map_err`: what the kernel refused to do.
-    fn system(what: impl Into<String>) -> impl FnOnce(io::Error) -> ArenaError {
-        let what = what.into();
-        |source| match source.raw_os_error() {
-            Some(libc::EMFILE | libc::ENFILE) => ArenaError::Files(what),
-            _ => ArenaError::System { what, source },
+        if is_restored {
+            self.pool.give_back(slot);
         }
     }
 }
