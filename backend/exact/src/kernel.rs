@@ -20,7 +20,7 @@ use std::env;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-/// The version of our additions. Increase it when an older kernel would no longer do.
+/// The version of our additions. Increase it when chaos needs a change to the kernel.
 pub const VERSION: u32 = 18;
 
 /// The name of the kernel beside the program.
@@ -64,11 +64,6 @@ pub fn find(chosen: Option<&Path>) -> Result<Kernel, KernelError> {
         Some(path) => open(&path),
         None => first(&places()),
     }
-}
-
-/// Whether the disks of this release have a volatile write cache. Those of the first version had none.
-pub fn has_write_cache(release: &str) -> bool {
-    !release.ends_with("-chaos1")
 }
 
 /// Linux can only be a program here.

@@ -48,6 +48,7 @@ mod root;
 mod schedule;
 mod settings;
 mod snapshots;
+pub mod stored;
 mod symbols;
 mod world;
 

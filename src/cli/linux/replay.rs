@@ -10,7 +10,7 @@ use crate::cli::exit::{Blame, ExitCode, Failure};
 use crate::cli::replay::{self, repeat};
 use crate::cli::say::complain;
 use crate::platform::containers;
-use crate::platform::exact::kernel::has_write_cache;
+use crate::platform::exact::stored::has_write_cache;
 use crate::platform::exact::{Environment, Exact};
 use crate::record::CampaignEnd;
 use crate::report::folder::{

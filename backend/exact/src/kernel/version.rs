@@ -8,7 +8,7 @@ pub(super) const SHA256: &str = "08e7b0c4f2dd1971f972da274b5e589a98989390ac56acd
 /// The series that are known to work, the preferred one first.
 pub(super) const TESTED: [&str; 2] = ["7.2", "7.3"];
 
-/// Older versions lack lines that `hooks.diff` needs.
+/// The first series of Linux that has all the lines which `hooks.diff` needs.
 const OLDEST: [u32; 2] = [6, 19];
 
 /// The series of a source tree, if its `Makefile` shows that it cannot fit.

@@ -1,4 +1,4 @@
-//! The `spec` reporter of `node --test`. Older versions print TAP into a pipe.
+//! The `spec` reporter of `node --test`. Before version 23, Node.js prints TAP into a pipe instead.
 //!
 //! Node.js reports a file in which no test was selected as one passing test, with the name of the file.
 

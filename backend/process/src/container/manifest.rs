@@ -1,10 +1,9 @@
 //! All that decides how the containers of a target run.
 
-use crate::image::{Digest, Store};
+use crate::image::Digest;
 use chaos_node::Nanos;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
-use std::io;
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
 
@@ -117,8 +116,8 @@ pub struct Network {
     /// Docker's names for its `networks`, which may follow each of its own names.
     #[serde(default, skip_serializing_if = "is_default")]
     pub domains: Vec<String>,
-    /// Whether its default host name is its id, its names resolve only while it runs, and each start changes its MAC
-    /// address. Roles keep their identity, and so do the services in runs that earlier releases saved.
+    /// Whether the container behaves like a Compose service: its default host name is its id, its names resolve only while
+    /// it runs, and each start changes its MAC address. The containers of roles keep their identity instead.
     #[serde(default, skip_serializing_if = "is_default")]
     pub is_ephemeral: bool,
     /// The role whose first container lends it its network namespace, host name and name server.
@@ -258,25 +257,6 @@ impl Check {
 }
 
 impl Manifest {
-    /// Reads the manifest that a plan pins.
-    ///
-    /// # Errors
-    /// If the store lacks it or any of its parts.
-    pub fn load(store: &Store, pinned: &str) -> io::Result<Manifest> {
-        let manifest: Manifest = serde_json::from_slice(&store.blob(&Manifest::digest(pinned)?)?)?;
-        manifest.trees().into_iter().try_for_each(|tree| store.squashfs(tree).map(drop))?;
-        let mut missing = manifest.support.values().filter(|blob| !store.has_blob(blob));
-        missing.try_for_each(|blob| store.blob(blob).map(drop))?;
-        Ok(manifest)
-    }
-
-    /// # Errors
-    /// If the text is no digest.
-    pub fn digest(pinned: &str) -> io::Result<Digest> {
-        let invalid = |_| io::Error::new(io::ErrorKind::InvalidData, "`pinned` is not a digest");
-        pinned.parse().map_err(invalid)
-    }
-
     /// The longest [`Check::startup`].
     pub fn startup(&self) -> Nanos {
         let checks = self.all_versions().filter_map(|it| it.lifecycle.check.as_ref());

@@ -16,6 +16,7 @@ pub mod project;
 mod root;
 pub mod runtime;
 mod secrets;
+mod stored;
 mod support;
 mod trees;
 mod ulimits;

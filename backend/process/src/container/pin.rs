@@ -77,7 +77,7 @@ pub fn pin(server: &ServerPlan, sources: &Sources<'_>) -> Result<String, PinErro
         versions.into_iter().flat_map(|version| secrets::from_files(version, &directory)).collect();
     let manifest =
         Manifest { containers, upgrades, files, support, warnings, from_environment, from_files };
-    Ok(store.add_blob(&serde_json::to_vec(&manifest).map_err(io::Error::from)?)?.to_string())
+    Ok(manifest.save(&store)?)
 }
 
 /// The target, or its roles with an image, as the services of a project.

@@ -32,7 +32,7 @@ pub(super) struct Reporters {
 }
 
 impl Reporters {
-    /// None unless the command asks for them, so older runs replay with their own environment.
+    /// Adds the reporters to a command. Returns `None` and changes nothing unless its variable [`REPORTERS`] is 1.
     pub(super) fn add(
         command: &mut NodeCommand,
         directory: PathBuf,
