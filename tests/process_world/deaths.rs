@@ -1,7 +1,7 @@
 //! A killed tester leaves nothing, and an ordinary user may test.
 
 use crate::stage::{MARK, cast, eventually, folder, links};
-use chaos_cli::process::{Arenas, diagnose};
+use chaos_cli::process::{Arenas, Isolation, diagnose, enter};
 use chaos_node::{NodeId, Rng};
 use std::collections::BTreeSet;
 use std::fs;
@@ -24,12 +24,15 @@ pub(crate) fn killed_testers_leave_nothing_on_loopback() {
 pub(crate) fn deleted_results_harm_no_node() {
     for isolation in ["auto", "loopback"] {
         let folder = folder();
-        let workload = "target: raft\nnodes: 3\nduration: 300ms\nfaults: []\n";
+        let workload = "target: raft\nnodes: 3\nduration: 300ms\nfaults: []\nrecovery: 5m\n";
         fs::write(folder.path().join("w.yaml"), workload).expect("room for a file");
-        let mut campaign = Command::new(env!("CARGO_BIN_EXE_chaos"))
+        let campaign = Command::new(env!("CARGO_BIN_EXE_chaos"))
             .args(["run", "w.yaml", "-n", "8", "--out", "out", "--isolation", isolation])
+            // With one run at a time, seven runs remain when the first is over.
+            .args(["-j", "1"])
             .current_dir(folder.path())
-            .stdout(Stdio::null())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
             .spawn()
             .expect("a campaign");
         let out = folder.path().join("out");
@@ -39,8 +42,11 @@ pub(crate) fn deleted_results_harm_no_node() {
             campaigns.next().is_some_and(|campaign| !runs(campaign.path()).is_empty())
         });
         eventually("the results are deleted", || fs::remove_dir_all(&out).is_ok());
-        let code = campaign.wait().expect("an end").code();
-        assert_ne!(code, Some(1), "a violation is reported");
+        let ended = campaign.wait_with_output().expect("an end");
+        let printed = String::from_utf8_lossy_owned([ended.stdout, ended.stderr].concat());
+        assert_eq!(ended.status.code(), Some(69), "{printed}");
+        assert!(printed.contains("was deleted during the campaign"), "{printed}");
+        assert!(printed.contains("8 runs valid"), "{printed}");
     }
 }
 
@@ -158,5 +164,13 @@ pub(crate) fn a_machine_is_diagnosed() {
     for finding in &findings {
         println!("{}: {} ({:?})", finding.name, finding.detail, finding.remedy);
     }
-    assert!(findings.iter().all(|finding| finding.ok || finding.remedy.is_some()));
+    let names = Vec::from_iter(findings.iter().map(|finding| finding.name));
+    assert_eq!(names, ["user", "namespaces", "open files", "CPUs", "tcp"]);
+    for finding in &findings {
+        assert!(!finding.detail.is_empty(), "{finding:?}");
+        assert_eq!(finding.remedy.is_none(), finding.ok, "{finding:?}");
+    }
+    // The diagnosis must predict whether a tester gets its namespaces.
+    let has_namespaces = enter(Isolation::Namespaces, None).is_ok();
+    assert_eq!(findings[1].ok, has_namespaces, "{:?}", findings[1]);
 }
