@@ -1,4 +1,5 @@
-//! Exact runs as a [`World`]: hands the plans of a batch to the CPUs, and records what their executions depend on.
+//! The [`World`] of exact runs. It distributes the plans of a batch among the CPUs, and records the inputs on which their
+//! executions depend.
 
 mod ask;
 mod boot;
@@ -43,36 +44,36 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::time::{Duration, Instant};
 
-/// Executes plans on real processes, each inside a Linux of its own, in virtual time.
+/// Executes each plan on real processes inside a guest, which is a User-Mode Linux machine with virtual time.
 pub struct Exact {
     kernel: Kernel,
     snapshots: Snapshots,
     prefixes: Prefixes,
     boot_loops: BootLoops,
     symbols: Symbols,
-    /// How many machines run at a time, each on a processor of its own.
+    /// How many guests run at a time, each pinned to its own CPU.
     jobs: usize,
-    /// The processors that no machine uses.
+    /// The CPUs that no guest is using.
     free: Mutex<Vec<Cpu>>,
     run_timeout: Option<Duration>,
-    /// What the runs depend on.
+    /// The hashes of the kernel, of chaos and of the other files on which runs depend.
     pub inventory: Inventory,
-    /// What all runs see of the hidden directories.
+    /// The paths that guests can see inside the host's directories that are otherwise hidden from them.
     visible: Visible,
-    /// The files of targets with containers, by their manifests.
+    /// The guest's root file system for each target with containers, by the digest of its manifest.
     roots: BTreeMap<String, Root>,
-    /// Set by the first run that cannot start, and says why.
+    /// Why no further run can start. The first run that cannot start sets it, and that ends the campaign.
     breakdown: OnceLock<String>,
-    /// Whether a run was saved, so that more probably will be. From then on all guests are asked for the files that they opened.
+    /// Whether a run has been saved. More will probably follow, so from then on each guest is asked which files it opened.
     has_recorded: AtomicBool,
-    /// Gets the lines that runs execute.
+    /// Collects the source lines that runs execute, if coverage was requested.
     pub coverage: Option<Arc<Collector>>,
-    /// The secrets of the project that no guest knows.
+    /// Further secrets to remove from executions, besides those that the guests know.
     pub secrets: Vec<String>,
 }
 
 impl Exact {
-    /// Runs as many machines at a time as the host has processors for.
+    /// Creates a world that runs one guest at a time on each CPU of `host`.
     pub fn new(
         kernel: Kernel,
         host: Host,
@@ -82,9 +83,9 @@ impl Exact {
         let inventory = Inventory::of(&kernel, programs);
         let jobs = host.processors.len();
         log::debug!("kernel {} on the CPUs {:?}", kernel.version, host.processors);
-        // Runs take the last one, and the host names the likeliest to be idle first.
+        // The host lists the CPU that is most likely idle first, and runs pop from the end.
         let free = Mutex::new(host.processors.into_iter().rev().map(Cpu::new).collect());
-        // The kernel shows chaos itself as `/.chaos`.
+        // A guest sees chaos itself as `/.chaos`, so its path on the host can stay hidden.
         let own = env::current_exe().unwrap_or_default();
         let programs = programs.iter().filter(|program| **program != own);
         let visible = Visible::new(programs, environment::path().as_ref());
@@ -137,10 +138,11 @@ impl Exact {
         limits::prepare(memory.unwrap_or(Sizes::USUAL.memory))
     }
 
-    /// Starts a machine without a plan. Returns why it takes the ordinary path, if it does.
+    /// Starts a guest without a plan, to test that exact runs work. Returns why the guest cannot use the kernel's fast
+    /// path, if it cannot.
     ///
     /// # Errors
-    /// Why this computer cannot run machines.
+    /// If this machine cannot run guests.
     pub fn rehearse(&self) -> Result<Option<Obstacle>, String> {
         self.check_host(&[]).map_err(|error| error.to_string())?;
         self.print(Task::Nothing).map(|(_, obstacle)| obstacle)
@@ -154,7 +156,8 @@ impl Exact {
         }
     }
 
-    /// What a task without a cluster prints, and the obstacle of its machine.
+    /// Runs a task that needs no cluster. Returns its output, and why the guest could not use the fast path, if it could
+    /// not.
     fn print(&self, task: Task) -> Result<(Vec<u8>, Option<Obstacle>), String> {
         let order = self.order(task);
         let printed = self.on_cpu(&|| false, |cpu, watch| {
@@ -166,8 +169,8 @@ impl Exact {
         printed.map(Option::unwrap_or_default)
     }
 
-    /// Does the work of one run, and repeats it on the ordinary path if the fast one fails. None if it was cancelled. The
-    /// error says why there is no result.
+    /// Calls `work` with a free CPU. If the kernel's fast path fails, the work is repeated on the ordinary path. Returns
+    /// `None` if it was cancelled.
     fn on_cpu<T>(
         &self,
         is_cancelled: &dyn Fn() -> bool,
@@ -203,7 +206,7 @@ impl Exact {
         lock(&self.free)
     }
 
-    /// Adds what an execution depends on.
+    /// Adds to an execution the hashes of its inputs, so that a replay can name what has changed.
     fn with_inputs(
         &self,
         plan: &Plan,
@@ -211,7 +214,7 @@ impl Exact {
         repeat: Repeat,
         mut opened: OpenedFiles,
     ) -> Recorded {
-        // The manifest pins these.
+        // The files of images need no hashes, because the manifest pins them.
         let root = self.root(&plan.target).and_then(|root| root.path().canonicalize().ok());
         let is_image = |path: &PathBuf| root.as_ref().is_some_and(|root| path.starts_with(root));
         opened.retain(|path| !plan.target.is_self_contained() && !is_image(path));
@@ -257,7 +260,7 @@ fn out_of_turn() -> Stop {
     Stop::Failed("the guest sent an unexpected report".to_owned())
 }
 
-/// Each machine starts this program from its file, which a build or an update takes away.
+/// Whether the executable of chaos is gone, as after a rebuild or an update. Each guest starts chaos from that file.
 fn is_replaced() -> bool {
     env::current_exe().is_ok_and(|path| !path.exists())
 }
@@ -291,7 +294,7 @@ impl World for Exact {
     ) -> Option<u64> {
         let booted = self.on_cpu(stop, |cpu, watch| {
             let watch = &Watch { show, ..*watch };
-            // The first run will find the snapshot.
+            // This boot leaves a snapshot, from which the first run forks.
             let Started { machine, booted, .. } =
                 self.cluster(plan, BootUse::Shared, cpu, watch)?;
             cpu.recycle(machine);
@@ -312,7 +315,7 @@ impl World for Exact {
         self.record_shown(plan, execution, stop, &|_, _| {})
     }
 
-    /// Executes the plan again, and notes whether the same happened, which files it depends on, and its packets.
+    /// Executes the plan a second time, and records whether it reproduces, which files it opens, and its packets.
     fn record_shown(
         &self,
         plan: &Plan,
@@ -327,10 +330,10 @@ impl World for Exact {
             return execution;
         };
         self.has_recorded.store(true, Ordering::Relaxed);
-        // It may have been recorded before.
+        // Discard the packets of an earlier recording, so that the comparison ignores them.
         Capture::take(&mut execution);
         let repeat = execution.compare(&again);
-        // The packets of another execution would mislead.
+        // If the second execution differs, its packets would not match the trace.
         if repeat == Repeat::Alike {
             recording.add_to(&mut execution, &self.secrets);
         }

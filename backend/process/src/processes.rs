@@ -1,4 +1,5 @@
-//! Real processes as a [`World`]: one thread drives all clusters, others check what happened.
+//! The [`World`] of real processes in real time. One thread drives all clusters, and each finished run is checked on a
+//! thread of its own.
 
 use crate::cluster::{Overtime, execute_with};
 use crate::launcher::Launcher;
@@ -21,7 +22,7 @@ use tokio::runtime::{Builder, Runtime};
 use tokio::sync::oneshot;
 use tokio::task::{AbortHandle, spawn_local};
 
-/// The launcher of each target.
+/// The targets of a campaign, each with the launcher that starts its nodes.
 pub type Launchers = Vec<(TargetPlan, Arc<dyn Launcher>)>;
 
 /// Executes plans on real processes.
@@ -31,7 +32,7 @@ pub struct Processes {
     throttle: Mutex<Throttle>,
     run_timeout: Option<Duration>,
     runtime: Runtime,
-    /// The secrets of the project that no launcher knows.
+    /// Further secrets to remove from executions, besides those that the launchers know.
     pub secrets: Vec<String>,
 }
 
@@ -41,12 +42,13 @@ struct Running {
     overtime: Rc<Overtime>,
     task: AbortHandle,
     began: Instant,
-    /// Its age in seconds when its progress was last shown.
+    /// The run's age in seconds when its progress was last reported.
     shown: u64,
 }
 
 impl Running {
-    /// Shows its progress, and ends it or its overtime if the batch says so.
+    /// Reports the run's progress once per second. Aborts the run, or cancels its overtime, if the batch no longer needs
+    /// it.
     fn attend(&mut self, batch: &dyn Batch) {
         let Running { number, plan, overtime, task, began, shown } = self;
         let age = began.elapsed().as_secs();
@@ -66,7 +68,7 @@ impl Running {
     }
 }
 
-/// A run that is over.
+/// A finished run that has yet to be checked.
 struct Run {
     number: usize,
     plan: Plan,
@@ -100,7 +102,7 @@ impl Processes {
         batch: &'scope dyn Batch,
         scope: &'scope Scope<'scope, '_>,
     ) {
-        // A run keeps its place until it is checked, so that checks take part in the throttling.
+        // A run counts against the throttle until it has been checked, because checks need a CPU too.
         let mut tasks: Tasks<Option<Run>> = Tasks::default();
         let mut running: Vec<Running> = Vec::new();
         let mut sample = spawn_local(Pressure::sample());
@@ -158,7 +160,7 @@ impl Processes {
                 Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
                 Ok(None) | Err(_) => {}
             }
-            // Each sample also ends the wait, so a cancelled run is noticed soon.
+            // Each sample of the machine's load also wakes this loop, so a cancelled run is noticed soon.
             running.retain(|run| !run.task.is_finished());
             running.iter_mut().for_each(|run| run.attend(batch));
         }
@@ -202,8 +204,8 @@ impl World for Processes {
     }
 }
 
-/// Finds a program as a shell does. Links are not followed, since some programs look at the name
-/// that they are called by.
+/// Finds a program as a shell does. Symbolic links are not resolved, because some programs depend on the name by which they
+/// are called.
 pub fn find_program(word: &str) -> io::Result<PathBuf> {
     let path = match word.contains('/') {
         true => PathBuf::from(word),

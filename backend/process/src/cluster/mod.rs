@@ -1,10 +1,11 @@
 //! The process backend: boots a cluster of real processes, and then runs a plan on it.
 //!
-//! One loop owns the [`Cluster`](state::Cluster) and the [`Driver`](chaos_run::driver::Driver). Tasks only
-//! carry requests, and hand their results to that loop. The future can be dropped at any moment, because the arena
-//! kills all nodes.
+//! One loop owns the [`Cluster`](state::Cluster) and the [`Driver`](chaos_run::driver::Driver). Async tasks only send the
+//! clients' requests, and return their results to that loop. The future of a run can be dropped at any moment, because
+//! dropping its arena kills all nodes.
 //!
-//! Each row imports only those below it. So no part knows the `Cluster`, and only phases wait.
+//! A module in this table imports only those in later rows. So the parts of a `Cluster` do not know it, and only `phases`
+//! waits.
 //!
 //! | module | job |
 //! | --- | --- |
@@ -46,8 +47,8 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Runs a plan in real time, in an arena of the pool, within a [`tokio::task::LocalSet`]. A run that takes longer than
-/// the limit ends and is unknown.
+/// Runs a plan in real time, in an arena from the pool. It must be called within a [`tokio::task::LocalSet`]. A run that
+/// takes longer than `limit` is aborted, and its verdict is unknown.
 pub async fn execute(
     plan: &Plan,
     arenas: &Arenas,
@@ -57,7 +58,7 @@ pub async fn execute(
     execute_with(plan, arenas, launcher, limit, Rc::default()).await.0
 }
 
-/// The same for a caller that may cancel the overtime, and wants the packets.
+/// Like [`execute`], but the caller can cancel the run's overtime, and also gets the captured packets.
 pub(crate) async fn execute_with(
     plan: &Plan,
     arenas: &Arenas,
@@ -67,7 +68,8 @@ pub(crate) async fn execute_with(
 ) -> (Recorded, Recording) {
     let sparing = arenas.layout().filter(|layout| layout.may_copy_more());
     let first = execute_once(plan, arenas, launcher.clone(), limit, overtime.clone()).await;
-    // An error that the view has caused is not the program's fault.
+    // The run's private view of the host's files may itself have caused an error, since an overlay differs from a
+    // directory. The run is then repeated with more files copied.
     if sparing.is_some_and(|layout| layout.copies_more_after(&first.0)) {
         return execute_once(plan, arenas, launcher, limit, overtime).await;
     }
@@ -94,7 +96,7 @@ async fn execute_once(
         Ok(arena) => arena,
         Err(reason) => return (Recorded::inconclusive(reason), Recording::default()),
     };
-    // Rust nodes send many packets, and the simulator shows their messages better.
+    // Packets are not captured for Rust protocols: they send many, and the simulator shows their messages better.
     if launcher.software().needs_namespaces().is_some() {
         arena.start_capture();
     }

@@ -1,4 +1,4 @@
-//! A cluster: its parts, and the loop that passes each event to the part that it concerns.
+//! The state of a running cluster, and the dispatch of each event to the part of it that the event concerns.
 
 use super::commands::Commands;
 use super::context::{Context, Event, Input, News, Source, TICK, Timer};
@@ -25,9 +25,10 @@ use std::io;
 use std::rc::Rc;
 use std::sync::Arc;
 
-/// The longest time between two ticks of a cluster that must be watched.
+/// A tick is the timer for periodic work, such as health checks. This is the longest interval of ticks while such work is
+/// needed.
 const IDLE_TICK: Nanos = Nanos::from_secs(1);
-/// In an exact run, the time between two ticks is this fraction of the time since the last change.
+/// In an exact run, the interval of ticks is the time since the cluster's last change, divided by this number.
 const BACKOFF: u64 = 32;
 
 pub struct Cluster {
@@ -41,14 +42,14 @@ pub struct Cluster {
     pub(super) overtime: Rc<Overtime>,
     /// When a node last started or exited, a fault was injected or a final task began.
     changed: Nanos,
-    /// Whether the next tick is later than usual.
+    /// Whether the next tick was scheduled after more than the usual [`TICK`].
     has_backed_off: bool,
-    /// Last, so that they outlive the nodes.
+    /// The helper services of the nodes. This field is last, so that they are dropped after the nodes.
     pub(super) surroundings: Surroundings,
 }
 
 impl Cluster {
-    /// No node runs yet.
+    /// Creates a cluster in which no node runs yet.
     pub(super) fn new(site: Site, launcher: Arc<dyn Launcher>) -> Cluster {
         let context = Context::new(site, launcher);
         let mut nodes = Nodes::new(&context);
@@ -98,7 +99,8 @@ impl Cluster {
         self.record(NodeId(1), Note::Diagnostic(diagnostic));
     }
 
-    /// Reports to the world whether the run is in overtime, and ends that if the world has asked for it. Returns whether it has.
+    /// Tells the world whether the run is in overtime, which is the extra wait for a late recovery. Ends the overtime if
+    /// the world has cancelled it, and returns whether it has.
     pub(super) fn share_overtime(&mut self, driver: &mut Driver<'_>) -> bool {
         if self.overtime.is_cancelled() {
             driver.end_overtime();
@@ -135,7 +137,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// A property whose violation no wait can change.
+    /// A property that is already violated for good, so that waiting longer cannot change the verdict.
     fn final_violation(&self, plan: &Plan, driver: &Driver<'_>) -> Option<Property> {
         let recorder = &self.context.recorder;
         if plan.oracle.checks.contains(&Property::INVARIANTS) && self.nodes.have_forbidden_line() {
@@ -151,7 +153,7 @@ impl Cluster {
         )
     }
 
-    /// Waits for one event and handles it. It can be cancelled. An error ends the run.
+    /// Waits for one timer or one output of a node, and handles it. The future is cancel-safe. An error ends the run.
     pub(super) async fn step(&mut self) -> Result<(), String> {
         let now = self.now();
         match poll_fn(|task| self.context.events.poll_next(now, task)).await {
@@ -166,7 +168,7 @@ impl Cluster {
         }
     }
 
-    /// Handles all that nodes have printed or asserted by now. It precedes each decision that depends on their reports.
+    /// Handles all that nodes have printed or asserted by now. Call it before each decision that depends on their reports.
     pub(super) fn catch_up(&mut self) -> Result<(), String> {
         if self.context.assertions.needs_polling() {
             self.context.read_assertions();
@@ -193,7 +195,8 @@ impl Cluster {
                 faults.tend_clock(fault, &nodes[node]);
                 context.after(every, timer);
             }
-            // A line from before a fault must neither get a later time, nor count as that of a dead node.
+            // Read the pending output before a fault. Otherwise an earlier line would get a later time than the fault, or
+            // count as that of a dead node.
             Timer::Driver(news @ News::Alarm(Alarm::Nemesis | Alarm::Heal)) => {
                 self.catch_up()?;
                 self.context.events.announce(news);
@@ -203,13 +206,15 @@ impl Cluster {
         Ok(())
     }
 
-    /// Minutes of virtual time in which nothing changes must cost little. In real time, ticks measure the lag.
+    /// In an exact run ticks back off, so that idle minutes of virtual time cost little CPU. In real time they stay
+    /// frequent, because they measure how long chaos waits for a CPU.
     fn time_to_next_tick(&self, at: Nanos) -> Nanos {
         let site = &self.context.site;
         if !site.world.is_deterministic() {
             return if at + IDLE_TICK < self.faults.idle_until() { IDLE_TICK } else { TICK };
         }
-        // Health checks have intervals, and a program with an SDK may wait for a quiet period.
+        // Ticks must stay regular for containers, whose health checks have intervals, and for a program with an Antithesis
+        // SDK, which may ask for a period without faults.
         let is_watched =
             site.spec.target.has_containers() || self.context.assertions.needs_polling();
         let longest =
@@ -217,7 +222,7 @@ impl Cluster {
         (at.saturating_sub(self.changed) / BACKOFF).clamp(TICK, longest)
     }
 
-    /// Something has changed, so ticks are frequent again.
+    /// Makes ticks frequent again after a change in the cluster.
     pub(super) fn end_backoff(&mut self) {
         self.changed = self.now();
         if std::mem::take(&mut self.has_backed_off) {
@@ -287,25 +292,26 @@ impl Cluster {
         Ok(())
     }
 
-    /// Measures the lag, and collects reported messages.
+    /// Measures how long nodes have waited for a CPU, and collects the messages between nodes that helper services have
+    /// reported.
     pub(super) fn measure(&mut self) {
         self.lag.measure(&self.context, &self.nodes);
         self.surroundings.collect_messages();
     }
 
-    /// Starts what nodes need besides each other.
+    /// Starts what nodes need besides each other: the inbox for assertions, the network of containers, and helper services.
     pub(super) fn start_surroundings(&mut self) -> io::Result<()> {
         self.context.open_assertions()?;
         self.nodes.connect_containers(&self.context)?;
         self.surroundings.start(&self.context)
     }
 
-    /// Starts a node. Returns how long the next node of a booting cluster waits.
+    /// Starts a node. Returns how long the boot should wait before it starts the next node.
     pub(super) fn start(&mut self, id: NodeId) -> Result<Nanos, String> {
         self.end_backoff();
         self.traffic.conclude(&mut self.context, &self.nodes, id);
         let Cluster { context, nodes, services, faults, .. } = self;
-        // The new process may truncate a file of the old one.
+        // Read the assertions first, because the new process may truncate the file to which its predecessor wrote them.
         context.read_assertions();
         faults.before_start(context, nodes, id)?;
         let now = context.now();
@@ -317,7 +323,7 @@ impl Cluster {
         if let Some(election) = &mut nodes.election {
             election.started(context, id, start);
         }
-        // Others may have waited for its name.
+        // Other containers may have exited because this one's name did not resolve, and can start again now.
         if context.launcher.is_container(id) {
             self.start_repaired()?;
             if self.nodes[id].starts() > 1 {
@@ -327,7 +333,7 @@ impl Cluster {
         Ok(delay)
     }
 
-    /// The other nodes in the network of this one.
+    /// The other nodes that run in the network namespace of `owner`.
     pub(super) fn sidecars(&self, owner: NodeId) -> impl Iterator<Item = &Node> {
         let arena = &self.context.site.arena;
         self.nodes
@@ -335,7 +341,8 @@ impl Cluster {
             .filter(move |node| node.id != owner && arena.network_owner(node.id) == owner)
     }
 
-    /// Docker removes the network of a container that stops, and leaves its sidecars without one.
+    /// Warns of a difference from Docker, which removes the network of a container that stops and so leaves its sidecars
+    /// without one.
     pub(super) fn warn_of_sidecars(&mut self, owner: NodeId, event: &str) {
         // The boot holds a sidecar back until its owner listens, which Docker does not.
         let is_held_back = |node: &Node| {
@@ -355,7 +362,8 @@ impl Cluster {
         }
     }
 
-    /// Executes an order that the driver gave at the time `decided`.
+    /// Injects or heals a fault, and then starts the nodes that this requires. `decided` is the time at which the driver
+    /// gave the order.
     pub(super) fn inject(
         &mut self,
         planned: &[PlannedFault],
@@ -413,11 +421,12 @@ impl Cluster {
         Ok(())
     }
 
-    /// Stops all nodes, and reads their last lines. One may report a crash, or the cause of what another node has reported.
+    /// Suspends all nodes, and reads their last lines. Such a line may report a crash, or explain what another node has
+    /// reported.
     pub(super) fn freeze_nodes(&mut self) {
         self.nodes.freeze();
         self.catch_up().unwrap_or_else(|reason| self.inconclusive(reason));
-        // Half a line belongs in the log, but is no report: its last number may lack digits.
+        // An unfinished line is logged, but not parsed as an observation, because its last number may lack digits.
         let Cluster { context, nodes, .. } = self;
         for (source, line) in context.events.take_unfinished() {
             let Source::Node { node, .. } = source else { continue };

@@ -1,4 +1,4 @@
-//! What the process backend asks of a target.
+//! The traits through which the process backend starts the nodes of a target and talks to them.
 
 use super::client_process::ClientCosts;
 use super::consoles::Consoles;
@@ -20,22 +20,22 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
-/// How nodes start.
+/// Starts the nodes of one kind of target.
 pub trait Launcher: Send + Sync {
-    /// What runs once they have started.
+    /// The software that the nodes run.
     fn software(&self) -> &dyn Software;
 
-    /// Does slow work that all runs share. The tester is in its namespaces.
+    /// Does the slow preparation that all runs share. It is called after chaos has entered its namespaces.
     fn install(&self) -> io::Result<()> {
         Ok(())
     }
 
-    /// Its containers, if it has any.
+    /// The description of the target's containers, if it has any.
     fn manifest(&self) -> Option<&Manifest> {
         None
     }
 
-    /// The texts to hide in all that a run stores.
+    /// The secrets to remove from all that a run stores.
     fn secrets(&self, site: &Site) -> Vec<String> {
         let mut all = self.software().secrets(site);
         all.extend(self.manifest().map(Manifest::secrets).unwrap_or_default());
@@ -44,20 +44,20 @@ pub trait Launcher: Send + Sync {
         all
     }
 
-    /// The addresses that nodes have besides their own.
+    /// The static IP addresses that nodes have in addition to those that chaos assigns.
     fn fixed_addresses(&self, _spec: &ClusterSpec) -> Vec<(NodeId, Ipv4Addr)> {
         Vec::new()
     }
 
-    /// Adapts a site before any node starts.
+    /// Adapts the site, such as its ports and host names, before any node starts.
     fn prepare(&self, _site: &mut Site) -> io::Result<()> {
         Ok(())
     }
 
-    /// The nodes in the order in which they boot. A group starts when the one before is ready.
+    /// The groups of nodes, in boot order. A group starts when the previous one is ready.
     fn groups(&self, spec: &ClusterSpec) -> Vec<Group>;
 
-    /// Instead of groups: what a node waits for, and what its exit means.
+    /// The dependencies, health check and restart policy of a container. Containers boot by these, and have no groups.
     fn lifecycle(&self, _node: NodeId) -> Option<Lifecycle> {
         None
     }
@@ -67,7 +67,7 @@ pub trait Launcher: Send + Sync {
         false
     }
 
-    /// The directories that are not on a node's disk, as it sees them.
+    /// The paths that a node can use but that are not on its disk, so that disk faults miss them.
     fn elsewhere(&self, site: &Site, node: NodeId) -> Vec<PathBuf> {
         site.place(node).drive.canonicalize().into_iter().collect()
     }
@@ -84,40 +84,41 @@ pub trait Launcher: Send + Sync {
         spec.node_ids().flat_map(of).collect()
     }
 
-    /// Whether a node resolves them through the name server at [`NAME_SERVER`](crate::container::NAME_SERVER).
+    /// Whether a node resolves host names through the name server at [`NAME_SERVER`](crate::container::NAME_SERVER).
     fn asks_name_server(&self, _node: NodeId) -> bool {
         false
     }
 
-    /// Whether all nodes could learn a new address of this one.
+    /// Whether this node may get a new IP address, which requires that all other nodes can learn it from DNS.
     fn may_renumber(&self, _node: NodeId) -> bool {
         false
     }
 
-    /// Lets a container see what it uses.
+    /// Writes a container's resource usage to the cgroup files that it sees.
     ///
     /// # Errors
-    /// If it has not made its cgroup files yet.
+    /// If the container has not created its cgroup files yet.
     fn show_usage(&self, _site: &Site, _node: NodeId, _used: Used) -> io::Result<()> {
         Ok(())
     }
 
-    /// The id of a service's container with this [layer](Start::layer). Its names resolve only while it runs.
+    /// The container id of a Compose service with this [layer](Start::layer). The names of a node with an id resolve only
+    /// while it runs.
     fn container_id(&self, _node: NodeId, _layer: u32) -> Option<String> {
         None
     }
 
-    /// Whether the commands that follow the start of a node are over.
+    /// Whether the node's `post_start` hooks have finished.
     fn has_run_hooks(&self, _site: &Site, _node: NodeId) -> bool {
         true
     }
 
-    /// Runs a command inside a node, if that has a file system of its own.
+    /// The command that runs `words` inside a node, like `docker exec`. `None` if the node has no environment of its own.
     fn exec(&self, _site: &Site, _node: NodeId, _words: &[String]) -> Option<NodeCommand> {
         None
     }
 
-    /// Whether a node that runs has got far enough for [`Launcher::exec`].
+    /// Whether a running node has started far enough for [`Launcher::exec`].
     fn can_exec(&self, _site: &Site, _node: NodeId) -> bool {
         true
     }
@@ -127,18 +128,19 @@ pub trait Launcher: Send + Sync {
         None
     }
 
-    /// The processes of a node, and how long the next node of a booting cluster waits.
+    /// The commands that start a node's processes, and how long the boot should wait before it starts the next node.
     fn launch(&self, site: &Site, start: Start) -> io::Result<(Vec<NodeCommand>, Nanos)>;
 
-    /// How to find out that a booted cluster serves, besides a first read.
+    /// What the boot's probe does after its first read, to confirm that the cluster serves.
     fn probing(&self) -> Probing {
         Probing::default()
     }
 
-    /// Why a node did not report that it is ready.
+    /// The error message for a node that did not announce in time that it is ready.
     fn not_ready(&self, symptoms: &Symptoms<'_>) -> String;
 
-    /// Why the run tested nothing if the probe got no response. None if that is the cluster's own failure.
+    /// The reason why the run is inconclusive if the boot's probe got no response. `None` if the system under test is to
+    /// blame, so that the checks judge the run.
     fn not_serving(&self, why: &str, symptoms: &Symptoms<'_>) -> Option<String>;
 }
 
@@ -146,38 +148,38 @@ pub trait Launcher: Send + Sync {
 pub trait Software {
     fn habits(&self) -> Habits;
 
-    /// Whether clients can do an operation of the profile.
+    /// Whether clients support the operation `f` of the client API.
     fn can(&self, _f: &str) -> bool {
         true
     }
 
-    /// Its name, if its nodes cannot share the loopback device.
+    /// The name of the software, if its nodes need network namespaces and cannot share the loopback device.
     fn needs_namespaces(&self) -> Option<&str> {
         None
     }
 
-    /// The programs that chaos starts. They may start others.
+    /// The executables that chaos starts directly. They may start others.
     fn programs(&self) -> Vec<PathBuf>;
 
-    /// Whether it can print its version.
+    /// Whether the software can print its version.
     fn has_version(&self) -> bool {
         false
     }
 
-    /// The version under test, as it prints it.
+    /// The version under test, as the software prints it.
     fn version(&self) -> Option<String> {
         None
     }
 
-    /// The variables that a command needs to look at a node.
+    /// The environment variables with which a user's command can reach a node.
     fn environment(&self, _at: &Place) -> Vec<(String, String)> {
         Vec::new()
     }
 
-    /// Says what a line of a node's output means.
+    /// Parses a line of a node's output, and calls `means` with each meaning that it has.
     fn read(&self, line: &[u8], at: &Place, means: &mut dyn FnMut(Output));
 
-    /// Services that outlive the nodes, and that may report the messages between them.
+    /// Starts helper services that outlive the nodes. They may report the messages between nodes to the witness.
     fn surroundings(
         &self,
         _site: &Site,
@@ -186,7 +188,8 @@ pub trait Software {
         Ok(None)
     }
 
-    /// One attempt to complete a cluster whose nodes are ready, for example by creating a table.
+    /// Tries once to initialize a cluster whose nodes are ready, for example by creating a table. Returns whether that is
+    /// done.
     fn complete<'a>(&'a self, _site: &'a Site) -> Promise<'a, io::Result<bool>> {
         Box::pin(async { Ok(true) })
     }
@@ -216,30 +219,30 @@ pub trait Software {
         Box::pin(async { Ok(()) })
     }
 
-    /// Whether each client is a process, whose one link leads to all nodes.
+    /// Whether each client is a process of the user's, which chaos reaches through one link for all nodes.
     fn has_client_program(&self, _site: &Site) -> bool {
         false
     }
 
     fn connect<'a>(&'a self, site: &'a Rc<Site>, node: NodeId) -> Promise<'a, io::Result<Link>>;
 
-    /// A failed request in words, if they say more than that the node was not reached.
+    /// Describes the error of a request, unless it only means that the node was unreachable.
     fn describe(&self, _at: &Place, _error: &io::Error) -> Option<String> {
         None
     }
 
-    /// Why a finished run proves nothing, if its client may be wrong.
+    /// Why a finished run is inconclusive, if its history suggests that the workload describes the client wrongly.
     fn doubt(&self, _execution: &Execution) -> Option<String> {
         None
     }
 }
 
-/// Facts about software.
+/// The fixed characteristics of a target's software.
 #[derive(Clone, Copy, Debug)]
 pub struct Habits {
     pub profile: Profile,
     pub storage: Storage,
-    /// Whether nodes recognize a request that is sent again.
+    /// Whether nodes deduplicate requests, so that a client can safely retry any operation.
     pub deduplicates: bool,
     /// Whether a node may have many processes and threads.
     pub forks: bool,
@@ -251,17 +254,19 @@ pub struct Habits {
     pub clusters_per_cpu: usize,
 }
 
-/// Where one cluster runs. Only its client processes change once nodes have started.
+/// The specification and the resources of one cluster. Once nodes have started, only the state of its client processes
+/// changes.
 #[derive(Debug)]
 pub struct Site {
     pub spec: ClusterSpec,
     pub world: WorldKind,
-    /// Before the arena, which removes their directories.
+    /// The mounts of containers. This field precedes `arena`, because they must be unmounted before the arena removes their
+    /// directories.
     pub mounts: Vec<Mounted>,
     pub consoles: RefCell<Consoles>,
     pub client_costs: Rc<Cell<ClientCosts>>,
     pub arena: Arena,
-    /// n1 first.
+    /// The addresses and directories of each node, n1 first.
     pub places: Vec<Place>,
 }
 
@@ -274,7 +279,7 @@ impl Site {
 /// Nodes that boot together.
 pub struct Group {
     pub nodes: Vec<NodeId>,
-    /// Whether they print [`Output::Ready`].
+    /// Whether these nodes announce that they are [ready](Output::Ready).
     pub announces: bool,
     /// Whether the next group joins these nodes, so that they must serve before it starts.
     pub is_joined: bool,
@@ -284,15 +289,15 @@ pub struct Group {
 #[derive(Clone, Copy, Debug)]
 pub struct Start {
     pub node: NodeId,
-    /// From 1.
+    /// Which start of the node this is, counted from 1.
     pub number: u32,
-    /// Whether it has never run on its present files.
+    /// Whether the node has never run on its present data directory, as at its first start or after a wipe.
     pub is_new: bool,
-    /// Whether it gets the arguments of `first_boot`.
+    /// Whether the node gets the arguments of the workload's `first_boot`.
     pub is_first_boot: bool,
-    /// How often it has changed between its old and its new version.
+    /// How often the node has switched between its old and its new version.
     pub version_changes: u32,
-    /// How many writable layers the fault `recreate` has replaced.
+    /// How often the fault `recreate` has replaced the container's writable layer.
     pub layer: u32,
 }
 
@@ -302,41 +307,41 @@ impl Start {
     }
 }
 
-/// What a line of output means.
+/// What a line of a node's output means.
 pub enum Output {
-    /// It is part of the node's log.
+    /// The line belongs in the node's log.
     Log,
     Ready,
-    /// With the machine's monotonic time and the node's own clock, if the node states them.
+    /// An observation for the trace, with the machine's monotonic time and the node's own clock if the node states them.
     Observed(Observation, Option<(Nanos, Nanos)>),
     Reached(String),
-    /// The node's messages since its start.
+    /// The counts of the messages that the node has sent since its start.
     Sent(Sent),
-    /// It should have been this, but was not.
+    /// A line that did not parse: what was expected, and the error.
     Unreadable(&'static str, String),
 }
 
-/// The steps of the probe.
+/// The optional steps of the probe, which sends requests until a booting cluster serves.
 #[derive(Default)]
 pub struct Probing {
-    /// The first request for a key creates its object.
+    /// Whether the first request for a key creates its object, so that the probe must request each key once.
     pub creates_keys: bool,
-    /// A write to read back, if the client may be described wrongly.
+    /// A write that the probe sends and reads back, to detect a client that the workload describes wrongly.
     pub write: Option<Probe>,
-    /// What may be wrong if it is not read back.
+    /// A hint for the error message if that write is not read back.
     pub hint: &'static str,
     /// Whether default timeouts grow with the latency of the first responses.
     pub adapts_timeouts: bool,
 }
 
-/// A node that did not start in time.
+/// What is known of a node that did not start in time, for an error message.
 pub struct Symptoms<'a> {
     pub place: &'a Place,
-    /// The end of its log, as the end of a sentence.
+    /// The end of the node's log, worded to be appended to a sentence.
     pub log: String,
     pub listens_on: BTreeSet<SocketAddr>,
-    /// The same for each node, n1 first.
+    /// The addresses on which each node listens, n1 first.
     pub all_listeners: Vec<BTreeSet<SocketAddr>>,
-    /// Whether the tester or a node waited long for a CPU.
+    /// Whether chaos or a node has waited long for a CPU.
     pub is_overloaded: bool,
 }

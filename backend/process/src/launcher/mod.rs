@@ -42,17 +42,18 @@ pub enum LaunchError {
     Empty,
     #[error("the target's program {0}: {1}")]
     Program(String, io::Error),
-    /// The machine lacks something.
+    /// The machine lacks a program or an image that the target needs.
     #[error("{0}")]
     Missing(String),
 }
 
-/// Who stands between the nodes of a target and their disks. Its programs need not be installed.
+/// Whether the nodes of a target reach their disks through the host of Rust protocols, or directly through the kernel. The
+/// target's programs need not be installed.
 pub fn storage(plan: &TargetPlan, targets: &Targets) -> Storage {
     system(plan, targets).map_or(Storage::Hosted, |_| Storage::Kernel)
 }
 
-/// What a target would run that the simulator cannot.
+/// The name of the external program that keeps a target from running in the simulator, if it has one.
 pub fn unsimulated(plan: &TargetPlan, targets: &Targets) -> Option<String> {
     let program = plan.program().map(|words| words.first().map_or("", String::as_str));
     let program = program.map(|program| format!("the target's program {program}"));
@@ -63,7 +64,8 @@ fn system(plan: &TargetPlan, targets: &Targets) -> Option<Arc<dyn System>> {
     targets.of(plan).ok()?.system()
 }
 
-/// A program of the host that tests a cluster. It has the variables of a node, and temporary files that no fault reaches.
+/// The command for a program of the host that tests a cluster. The program gets the environment variables of `node`, and a
+/// temporary directory that no fault affects.
 pub(crate) fn on_host(
     software: &dyn Software,
     site: &Site,
@@ -88,7 +90,7 @@ pub(crate) fn on_host(
     }
 }
 
-/// The launcher of a target.
+/// Selects the launcher for a target.
 ///
 /// # Errors
 /// If a program is missing.

@@ -1,4 +1,4 @@
-//! Executes the orders of faults on real processes.
+//! Injects and heals faults on real processes, by executing the orders of the nemesis.
 
 use super::Faults;
 use super::command::FaultCommand;
@@ -26,12 +26,12 @@ const SHORTEST_TURN: Nanos = Nanos::from_millis(2);
 pub enum Restart {
     Nobody,
     Node(NodeId),
-    /// Those that have waited for their disk or for DNS.
+    /// The nodes that exited because of a disk or DNS fault which is now healed.
     Repaired,
 }
 
 impl Faults {
-    /// `decided` is when the driver gave the order.
+    /// Executes one order. `decided` is the time at which the driver gave it.
     pub fn inject(
         &mut self,
         context: &mut Context,
@@ -258,8 +258,9 @@ pub fn advance_date(context: &Context, by: Nanos) -> Result<(), String> {
         .map_err(|error| format!("cannot set the date: {error}"))
 }
 
-/// A machine without power sends nothing, not even a FIN or an RST, and forgets its connections. For a node without
-/// a volume of its own, the kill is the power cut. Returns whether it cut the power of a node that ran.
+/// Cuts the power of a node that has a volume of its own, and returns whether the node was running. For any other node, the
+/// kill that follows is the power cut. A machine without power sends nothing, not even a FIN or an RST, and forgets its
+/// connections.
 fn cut_power(
     arena: &Arena,
     node: &mut Node,
@@ -270,13 +271,14 @@ fn cut_power(
     if !node.disk.has_volume() {
         return Ok(false);
     }
-    // It must see no error before its death.
+    // Suspend the node first, so that it sees no I/O error before it is killed.
     node.freeze();
     arena.with_links(|links, _| links.power_off(Endpoint::of(id)));
     node.processes().into_iter().try_for_each(abort_on_exit)?;
-    // SIGSTOP reaches the other threads of a process late. One may still see its fsync fail, and exit.
+    // SIGSTOP reaches the other threads of a process late. One of them may still see its fsync fail and exit, so check now
+    // whether the node runs.
     let was_up = node.runs(node.starts());
     let spared = if let Fault::PowerCut(cut) = &planned.fault { cut.spared } else { Files::NONE };
-    // The fault's own seed stays when other faults are shrunk away.
+    // The damage depends on the fault's own seed, which stays the same when shrinking removes other faults.
     node.disk.cut_power(id, fault, planned.draw, spared).map(|()| was_up)
 }

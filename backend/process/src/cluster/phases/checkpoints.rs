@@ -1,4 +1,4 @@
-//! The moments at which an exact run takes its next input, and the alarm that announces them.
+//! Checkpoints: the moments at which an exact run receives the next part of its plan from the host.
 
 use chaos_node::Nanos;
 use chaos_plan::facts::Recorded;
@@ -12,37 +12,39 @@ use std::io;
 use std::os::fd::AsFd;
 use tokio::net::unix::pipe::Receiver;
 
-/// What a run learns at a checkpoint.
+/// What the host sends to a run at a checkpoint.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Change {
-    /// More of its plan.
+    /// The next part of the plan.
     Part(Part),
-    /// It continues with the noise of this seed, and with only this much of its plan.
+    /// The run continues with the scheduling and network noise of `seed`, and with only the part of its plan that `keep`
+    /// names.
     Branch { seed: u64, keep: Keep },
-    /// It ends here.
+    /// The run ends at this checkpoint.
     End,
 }
 
-/// The other side of an exact run.
+/// The chaos process outside the guest, as the run inside sees it.
 pub trait Host {
-    /// Returns the change at this checkpoint, and the plan's time of the next. The first is at 0.
+    /// Returns the change at this checkpoint, and the time of the next checkpoint in the plan. The first checkpoint is at
+    /// time 0.
     fn checkpoint(&mut self, status: RunStatus) -> io::Result<(Change, Nanos)>;
 
-    /// The next steps of its script, or none at the end.
+    /// The next steps of the run's script. The list is empty when the script is over.
     fn steps(&mut self) -> io::Result<Vec<ScriptStep>>;
 
-    /// For the time after the last checkpoint.
+    /// Reports the run's status after the last checkpoint. Until then, each checkpoint reports it.
     fn show(&mut self, status: RunStatus);
 
-    /// Takes a part of the history, which the guest then forgets.
+    /// Sends a part of the history to the host, so that the guest can free its memory.
     fn store(&mut self, part: &Recorded) -> io::Result<()>;
 }
 
-/// A timer of the kernel. One among those of the tester would change when the tester wakes up for the others, so the
-/// run would depend on the alarm's time before it has come.
+/// A timerfd. A Tokio timer would change when chaos wakes up for its other timers, so a run would depend on the alarm's
+/// time even before that time has come.
 pub struct Alarm {
     timer: TimerFd,
-    /// Tokio's only safe way to wait until a descriptor is readable.
+    /// The timer's descriptor as a pipe, which is Tokio's only way to await a descriptor without `unsafe` code.
     expirations: Receiver,
 }
 
@@ -54,13 +56,13 @@ impl Alarm {
         Ok(Alarm { timer, expirations })
     }
 
-    /// By the machine's monotonic clock. It must not be set again before it has rung.
+    /// Sets the alarm to a time of the monotonic clock. It must not be set again before it has rung.
     pub fn set(&self, at: Nanos) -> io::Result<()> {
         let at = Expiration::OneShot(TimeSpec::from_duration(at.into()));
         Ok(self.timer.set(at, TimerSetTimeFlags::TFD_TIMER_ABSTIME)?)
     }
 
-    /// It can be cancelled.
+    /// Waits until the alarm has rung. The future is cancel-safe.
     pub async fn rung(&self) -> io::Result<()> {
         self.expirations.readable().await?;
         // Clears the readiness without a system call. Setting the timer resets its count.

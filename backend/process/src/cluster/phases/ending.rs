@@ -1,4 +1,4 @@
-//! The end of a run: the tasks that follow the driver's work, and the record of all that happened.
+//! The end of a run: the driver's last tasks after the faults and the load, and the assembly of the execution.
 
 use super::checkpoints::Host;
 use super::main_driver::{self, MainDriver};
@@ -16,7 +16,7 @@ use chaos_property::{Execution, Phases};
 use chaos_run::driver::{Command, Driver, Event, RunStatus, Task};
 use tokio::time::sleep;
 
-/// Performs the driver's last tasks.
+/// Performs the tasks that the driver requests after the load, such as sampling health and running the last test commands.
 pub(super) async fn last_tasks(
     cluster: &mut Cluster,
     plan: &Plan,
@@ -99,7 +99,8 @@ fn begin(cluster: &mut Cluster, plan: &Plan, status: RunStatus, host: &mut Optio
     }
 }
 
-/// Warns of a program that buffers the lines which a check reads. A missing line for `ready` already fails the boot.
+/// Warns of a program that buffers the log lines which a check reads. `ready` needs no warning, because a missing line
+/// fails the boot.
 fn report_buffers(cluster: &mut Cluster) {
     let spec = &cluster.context.site.spec;
     if let Some(server) = spec.target.server()
@@ -139,7 +140,9 @@ pub fn finish(
         cluster.diagnose(diagnostic);
     }
     let written = cluster.context.site.arena.written();
-    if let Some(diagnostic) = written.diagnostic().filter(|_| !plan.target.has_test_command()) {
+    if let Some(diagnostic) = written.diagnostic()
+        && !plan.target.has_test_command()
+    {
         cluster.diagnose(diagnostic);
     }
     let is_proven =

@@ -1,8 +1,8 @@
-//! Containers whose main processes are the test, behind a `first_` command.
+//! Main drivers: containers of an Antithesis project whose main process is the test. A `first_` command lets them begin.
 //!
-//! Some such drivers end with a final check and exit, and others never do. A request to stop the faults shows that a
-//! check has begun, which must [finish](crate::antithesis::quiet). SDKs report only the first evaluation of each
-//! assertion, so only its traffic distinguishes an endless driver from one that hangs.
+//! Some main drivers perform a final check and exit, and others never do. A request to stop the faults shows that a check
+//! has begun, which must [finish](crate::antithesis::quiet). SDKs report only the first evaluation of each assertion, so
+//! only network traffic distinguishes an endless driver from one that hangs.
 
 use super::template;
 use super::wait::Limit;
@@ -15,16 +15,17 @@ use chaos_plan::facts::notes::{CommandEnd, CommandResult, Note};
 use chaos_plan::plan::Plan;
 use chaos_plan::plan::template::{COMMAND_TIMEOUT, CommandKind, Template};
 
-/// The connections of `first_` may send so many TCP segments while they close.
+/// The number of TCP segments that the connections of `first_` may send while they close. They do not count as work of the
+/// driver.
 const CLOSING_SEGMENTS: u64 = 3;
 
 pub(super) struct MainDriver {
     node: NodeId,
-    /// Its container's evaluations of assertions until `first_` ended, which do not show that it works.
+    /// How many assertions the container had evaluated when `first_` ended. Only later ones show that the driver works.
     evaluations: u64,
-    /// The TCP segments that it had sent by then.
+    /// How many TCP segments the container had sent when `first_` ended.
     segments: u64,
-    /// Those that it had sent by the middle of the wait for its exit.
+    /// How many TCP segments the container had sent halfway through the wait for its exit.
     late_segments: Option<u64>,
 }
 
@@ -39,7 +40,7 @@ pub(super) async fn begin(cluster: &mut Cluster, plan: &Plan) -> Result<Vec<Main
         }
         let ports = service.baseline.ports.clone();
         service.begin_driving();
-        // The owner of a network also has the ports of its sidecars.
+        // The baseline of a sidecar's owner includes the sidecar's ports, which a driver may close.
         let owner = cluster.context.site.arena.network_owner(node);
         if let Some(owner) = &mut cluster.node(owner).service {
             owner.baseline.ports.retain(|port| !ports.contains(port));
@@ -64,7 +65,8 @@ fn requests(cluster: &Cluster, node: NodeId) -> Option<&QuietRequests> {
     cluster.context.assertions.requests.get(&node).filter(|requests| requests.until > Nanos::ZERO)
 }
 
-/// Without a template, only its request shows that a container has a check.
+/// Waits for the checks that containers have begun in a project without a test template. There, only a request to stop the
+/// faults shows that a container has a check.
 pub(super) async fn await_checks(cluster: &mut Cluster, plan: &Plan) -> Result<(), String> {
     if plan.load.template.is_some()
         || plan.oracle.checks.is_empty()
@@ -72,7 +74,7 @@ pub(super) async fn await_checks(cluster: &mut Cluster, plan: &Plan) -> Result<(
     {
         return Ok(());
     }
-    // The plan's timeout is meant for requests, so it can only extend the wait.
+    // `timeouts.operation` is meant for single requests, so it may extend this wait but not shorten it.
     let limit = plan.load.policy.timeouts.operation.max(COMMAND_TIMEOUT);
     for (node, earlier) in cluster.context.assertions.requests.clone() {
         let left = earlier.until.saturating_sub(cluster.now());
@@ -92,7 +94,8 @@ pub(super) async fn await_checks(cluster: &mut Cluster, plan: &Plan) -> Result<(
     Ok(())
 }
 
-/// Gives the check that a node has begun until `limit` after its request to finish.
+/// Waits until a node has finished its check, for at most `limit` after it asked to stop the faults. Returns why the check
+/// is unfinished, if it is.
 async fn await_check(
     cluster: &mut Cluster,
     node: NodeId,
@@ -127,7 +130,7 @@ pub(super) fn are_done(cluster: &Cluster) -> bool {
     services.all(|service| !service.is_driver || service.is_done)
 }
 
-/// Waits for them after the faults, and records their results like those of test commands.
+/// Waits for the main drivers after the faults, and records their results like those of test commands.
 pub(super) async fn finish(
     cluster: &mut Cluster,
     plan: &Plan,
@@ -139,7 +142,7 @@ pub(super) async fn finish(
     let has_ending = plan.load.template.as_ref().is_some_and(Template::has_ending);
     cluster.context.read_assertions();
     if has_ending {
-        // The main process may only keep the container alive for that command.
+        // A main process that has done no work only keeps its container alive for the template's last command.
         drivers.retain(|driver| driver.has_worked(cluster) || cluster.nodes[driver.node].is_over());
     }
     await_exits(cluster, plan, &mut drivers).await?;
@@ -151,7 +154,8 @@ pub(super) async fn finish(
     for driver in drivers {
         let expects_exit = !has_ending && !driver.is_endless(cluster);
         let unfinished = await_check(cluster, driver.node, limit, expects_exit).await?;
-        // The last command is the check for a process that never exits, unless that has begun its own.
+        // The template's last command serves as the check of a driver that never exits, unless the driver has begun a check
+        // of its own.
         if has_ending && driver.is_awaited(cluster) && unfinished.is_none() {
             continue;
         }
@@ -172,7 +176,7 @@ async fn await_exits(
                 driver.late_segments = Some(segments(cluster, driver.node));
             }
         }
-        // A failed assertion does not end the wait, because it may be accepted and precede another one.
+        // A failed assertion does not end the wait, because the user may have accepted it, and another one may follow.
         let have_exited =
             |cluster: &Cluster| !drivers.iter().any(|driver| driver.is_awaited(cluster));
         if !plan.oracle.checks.is_empty() && !cluster.has_crashed() && !have_exited(cluster) {
@@ -182,7 +186,7 @@ async fn await_exits(
     Ok(())
 }
 
-/// Runs the last command of this kind, unless its container has exited with a driver.
+/// Runs the template's last command of this kind, unless the command's container has exited together with its main driver.
 pub(super) async fn run_ending(
     cluster: &mut Cluster,
     plan: &Plan,

@@ -1,4 +1,5 @@
-//! Waits until a cluster serves, tries its client, and learns its latency. None of it is in the history.
+//! The probe of the boot: it sends requests until the cluster serves, verifies that the client works, and measures the
+//! latency. Its operations are not in the history.
 //!
 //! Like any client, the probe never adds an element twice, because the server may have a unique constraint.
 
@@ -14,25 +15,27 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
 
-/// The longest attempt to complete a cluster, since a request may be lost.
+/// The timeout of one attempt to initialize a cluster. The attempt is then repeated, because its request may have been
+/// lost.
 const ATTEMPT: Duration = Duration::from_secs(2);
-/// How long reads may lack an element before another is added.
+/// How long the probe waits for an added element to appear in reads, before it adds another one.
 const VISIBILITY: Nanos = Nanos::from_secs(2);
-/// A timeout is so many times as long as a response without faults.
+/// The ratio of an adapted timeout to the latency without faults.
 const MARGIN: u64 = 5;
 /// The time that a write is assumed to take if the probe may send none.
 const UNMEASURED_WRITE: Nanos = Nanos::from_secs(1);
 const UNAUTHORIZED: u16 = 401;
 const UNAVAILABLE: u16 = 503;
-/// The least time for which that status is retried. A server may create its first account after it listens.
+/// The minimum time for which the status 401 is retried. A server may create its first account after it begins to listen.
 const ACCOUNT_DELAY: Nanos = Nanos::from_secs(5);
-/// Further elements count down from here. Those of clients count up from 1.
+/// The probe's elements after its first count down from this number, so that they differ from those of clients, which count
+/// up from 1.
 const SPARE_ELEMENTS: u32 = 1_000_000;
 
-/// A cluster whose boot is over.
+/// The result of a boot after which the plan can run.
 #[derive(Clone, Copy, Debug)]
 pub struct Served {
-    /// With timeouts that suit it.
+    /// The settings of client sessions, with timeouts that suit the measured latency.
     pub sessions: Sessions,
     /// How long a read takes without faults, if that was measured.
     pub read_time: Nanos,
@@ -56,26 +59,27 @@ pub(super) struct Prober<'a> {
     session: Session,
     sessions: Sessions,
     adapts_timeouts: bool,
-    /// When it gives up.
+    /// The time at which the probe gives up.
     until: Nanos,
     /// How long the last attempt took.
     latency: Nanos,
     /// How long the slowest response took.
     slowest: Nanos,
     writes: ProbeWrites,
-    /// The last error of a connection or a node. It says more than a timeout after it.
+    /// The last error of a connection or a node. It is reported too, because it explains more than a later timeout.
     error: Option<String>,
-    /// By node, since the last success. That of the leader may be the only one that shows which rule is missing.
+    /// Each node's last response that matched no rule of the client, since the last success. Only the leader's response may
+    /// show which rule is missing.
     unexplained: BTreeMap<NodeId, String>,
     /// Since when all responses have been 401.
     unauthorized: Option<Nanos>,
-    /// That of the last HTTP response.
+    /// The status of the last HTTP response.
     status: Option<u16>,
     has_succeeded: bool,
 }
 
 impl<'a> Prober<'a> {
-    /// It has the time of a boot, from `since`.
+    /// Creates a probe that gives up one boot timeout after `since`.
     pub(super) fn new(
         transport: &'a mut Transport,
         sessions: Sessions,
@@ -100,7 +104,7 @@ impl<'a> Prober<'a> {
         }
     }
 
-    /// Gives it the time of a boot again.
+    /// Restarts the probe's timeout.
     pub(super) fn restart(&mut self) {
         self.until = self.now() + self.transport.launcher.software().habits().boot_timeout;
     }
@@ -122,7 +126,7 @@ impl<'a> Prober<'a> {
         Ok(())
     }
 
-    /// The error says why the cluster did not serve.
+    /// Runs the probe's reads and writes. The error says why the cluster did not serve.
     pub(super) async fn serves(&mut self, earlier: Option<ProbeWrites>) -> Result<Served, String> {
         let (site, launcher) = (self.transport.site.clone(), self.transport.launcher.clone());
         let probing = launcher.probing();
@@ -136,7 +140,7 @@ impl<'a> Prober<'a> {
         for read in site.spec.reads.iter().filter(|_| probing.creates_keys) {
             self.insist(read).await?;
         }
-        // The cluster serves, so the rest has its own time.
+        // The cluster has responded, so the remaining steps get a new timeout.
         self.restart();
         self.writes.latency = match probing.write.zip(site.spec.reads.first()) {
             Some(_) if site.spec.starts_empty => UNMEASURED_WRITE,
@@ -228,7 +232,7 @@ impl<'a> Prober<'a> {
         on_own_key(read, probe.write, value)
     }
 
-    /// Writes until a value is acknowledged, and returns that.
+    /// Writes until a value is acknowledged, and returns that value.
     async fn write(&mut self, probe: Probe, read: &PlannedOperation) -> Result<Value, String> {
         loop {
             let write = self.next_write(probe, read);
@@ -243,7 +247,8 @@ impl<'a> Prober<'a> {
         }
     }
 
-    /// Measures the latency again. The client is known to work, so the server may refuse this element.
+    /// Measures the latency of a write again, in the second probe. The client is known to work by then, so a refusal is no
+    /// error.
     async fn time_addition(&mut self, probe: Probe, read: &PlannedOperation) -> Nanos {
         let (write, before) = (self.next_write(probe, read), self.writes.latency);
         if self.adapts_timeouts {
@@ -274,7 +279,7 @@ impl<'a> Prober<'a> {
         let habits = self.transport.launcher.software().habits();
         let once =
             planned.once || !(habits.deduplicates || is_idempotent(&habits.profile, &planned.op.f));
-        // An object that is created twice may find its name taken.
+        // A request that creates an object gets a long timeout, because a retry might find the object's name taken.
         let creates = self.transport.launcher.probing().creates_keys;
         let planned = &PlannedOperation { once, ..planned.clone() };
         let patient = self.sessions.timeouts.attempt.max(habits.boot_timeout / 2);
@@ -324,7 +329,7 @@ impl<'a> Prober<'a> {
                     attempt
                 }
                 Todo::Wait { until } => {
-                    // Each further attempt would start a process.
+                    // Back off while a client program keeps failing, because each attempt starts a process.
                     let backoff =
                         TICK * u64::from(self.transport.failures.borrow().count.min(10).pow(2));
                     sleep(until.saturating_sub(began).max(backoff).into()).await;
@@ -369,7 +374,7 @@ impl<'a> Prober<'a> {
         self.unauthorized.is_some_and(|since| self.now() > since + allowed)
     }
 
-    /// Waits before the next try. None if the time is over.
+    /// Waits before the next attempt. Returns `None` if the probe's timeout has passed.
     async fn pause(&self) -> Option<()> {
         (self.now() < self.until).then(|| sleep(TICK.into()))?.await;
         Some(())
@@ -387,7 +392,7 @@ fn on_own_key(read: &PlannedOperation, f: &str, value: Value) -> PlannedOperatio
     }
 }
 
-/// The default timeouts, or longer ones for an attempt of this time.
+/// Timeouts that allow an attempt to take this long, and are at least the defaults.
 fn timeouts(attempt: Nanos) -> Timeouts {
     let least = Timeouts::DEFAULT;
     Timeouts { attempt: attempt.max(least.attempt), operation: (attempt * 3).max(least.operation) }

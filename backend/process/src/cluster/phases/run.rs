@@ -22,7 +22,7 @@ use chaos_text::secrets::hidden;
 use std::io;
 use tokio::task::JoinSet;
 
-/// About how many bytes of its history a guest holds.
+/// Roughly how many bytes of history the guest of an exact run keeps before it sends them to the host.
 const HISTORY_IN_GUEST: usize = 4 << 20;
 
 struct Run<'a, 'p> {
@@ -30,34 +30,35 @@ struct Run<'a, 'p> {
     driver: &'a mut Driver<'p>,
     checkpoints: Option<Checkpoints<'a>>,
     plan: &'p Plan,
-    /// By the number of the client, unless a task has it.
+    /// The connections of each client, by its number. An entry is `None` before its first use, and while a task has it.
     transports: Vec<Option<Box<Transport>>>,
-    /// Each returns a client's transport, with the result of an attempt or after the restart of its program.
+    /// The requests and restarts of clients that are in progress. Each task returns the client's number, its transport, and
+    /// the result if it sent a request.
     tasks: Tasks<(usize, Box<Transport>, Option<Attempt>)>,
     has_ended: bool,
     has_client_failed: bool,
     has_injected: bool,
     /// When a run in real time next reports its phase.
     next_status: Nanos,
-    /// How often the program of the reader has hung in a row.
+    /// How often in a row the client program of the final reads has hung.
     hangs: u32,
     last_success: Nanos,
-    /// Why the program of the reader keeps failing although all nodes listen. The cluster is then not to blame.
+    /// Why the client program of the final reads keeps failing although all nodes listen. The cluster is then not to blame.
     broken_reader: Option<(Diagnostic, String)>,
 }
 
 const STATUS_INTERVAL: Nanos = Nanos::from_millis(100);
 const TRUNCATED: &str = "the response has no length, and a node went down before it ended";
 
-/// Why a run stops handling events.
+/// Why the event loop of a run returns.
 #[derive(PartialEq, Eq)]
 enum Pause {
     Checkpoint,
-    /// With the baseline, or with the plan.
+    /// The driver has finished the baseline or the plan.
     Done,
 }
 
-/// Where the rest of a plan comes from.
+/// The source from which an exact run receives the rest of its plan, and the timer for the next part.
 struct Checkpoints<'a> {
     host: &'a mut dyn Host,
     alarm: checkpoints::Alarm,
@@ -69,8 +70,8 @@ impl<'a> Checkpoints<'a> {
     }
 }
 
-/// With a host, the plan is only a head. The driver is left in `driver`, so that a run can be [finished](ending::finish)
-/// however it ends.
+/// Runs the plan. In an exact run, `plan` is only its beginning, and `host` supplies the rest. The driver is left in
+/// `driver`, so that the caller can [finish](ending::finish) the run even after an error or a timeout.
 pub async fn run<'p>(
     cluster: &mut Cluster,
     plan: &'p Plan,
@@ -86,7 +87,7 @@ pub async fn run<'p>(
         cluster.nodes.find_name_servers();
     }
     announce(cluster, plan.faults(), 0);
-    // A step comes with its index only later, but fsyncs are intercepted from the start.
+    // The faults of a script get their indexes only later, but fsyncs must be intercepted from the start.
     if let Some(fault) = plan.all_faults().position(Fault::affects_syncs) {
         cluster.nodes.iter().for_each(|node| node.disk.expect(fault));
     }
@@ -104,7 +105,7 @@ pub async fn run<'p>(
     };
     let driver = driver.insert(Driver::new(plan, &booted));
     driver.await_orders();
-    // The verdict is certain by then, and a better explanation is not worth minutes of real time.
+    // After a stated deadline the verdict is certain, and a better explanation is not worth minutes of real time.
     if plan.has_deadline() && !cluster.context.site.world.is_deterministic() {
         driver.end_overtime();
     }
@@ -166,8 +167,8 @@ fn no_checkpoint(error: io::Error) -> String {
     format!("cannot read the next part of the plan: {error}")
 }
 
-/// The transports of the plan's clients and of the reader. A client program may take long to start, so each has
-/// responded once.
+/// Creates the transports of the plan's clients and of the final reader. A client program may take long to start, so each
+/// one first performs a read.
 async fn connect(
     cluster: &mut Cluster,
     plan: &Plan,
@@ -179,7 +180,7 @@ async fn connect(
             .with_padding(plan.load.max_value_size);
         starting.spawn_local(async move {
             let began = transport.site.arena.now();
-            // The history shows what becomes of a client without a response.
+            // If this read fails, the run goes on, and the history shows the client's errors.
             if transport.program.is_some()
                 && Prober::new(&mut transport, served.sessions, began).read().await.is_ok()
             {
@@ -199,7 +200,7 @@ async fn connect(
 }
 
 impl Run<'_, '_> {
-    /// Returns the time of the last success of a client.
+    /// Records the baseline, and then executes the plan. Returns the time of the last successful operation.
     async fn drive(mut self, is_pending: bool) -> Result<Nanos, String> {
         self.record_baseline(is_pending).await?;
         if !self.driver.is_idle() {
@@ -259,7 +260,9 @@ impl Run<'_, '_> {
                         transport.status = None;
                         attempt = Some(Attempt::Broken { sent: true, why: Some(TRUNCATED.to_owned()) });
                     }
-                    transport.malformed.take().into_iter().for_each(|reason| self.cluster.inconclusive(reason));
+                    if let Some(reason) = transport.malformed.take() {
+                        self.cluster.inconclusive(reason);
+                    }
                     self.note_client_failure(&transport);
                     self.watch_reader(client, &transport);
                     if let Some(status) = transport.status.take() {
@@ -276,8 +279,9 @@ impl Run<'_, '_> {
         }
     }
 
-    /// A body without a length ends when its connection closes, and so does a truncated one (RFC 9112, section 6.3).
-    /// Any node counts, because the one that was asked may forward the response of another.
+    /// Whether a crash may have truncated an HTTP response. A body without a length ends when its connection closes, and so
+    /// does a truncated one (RFC 9112, section 6.3). The exit of any node counts, because one node may forward the response
+    /// of another.
     fn is_truncated(&mut self, transport: &Transport) -> bool {
         let nodes = &mut self.cluster.nodes;
         transport.may_be_truncated
@@ -302,8 +306,8 @@ impl Run<'_, '_> {
         }
     }
 
-    /// Executes pending commands, and lets a script continue. A step begins or ends only when the driver has
-    /// all that nodes have printed.
+    /// Executes the driver's pending commands, and lets a script continue. A step of a script begins or ends only after the
+    /// driver has received all that nodes have printed.
     fn poll_driver(&mut self) -> Result<(), String> {
         let mut now = self.cluster.now();
         if self.plan.script().is_empty() {
@@ -334,7 +338,7 @@ impl Run<'_, '_> {
         host.store(&part).map_err(|error| format!("cannot send the history to the host: {error}"))
     }
 
-    /// Takes the next input. False if it ends the run.
+    /// Receives the next part of the plan in an exact run. Returns false if the host ends the run instead.
     fn checkpoint(&mut self, ready: Nanos) -> Result<bool, String> {
         let Some(Checkpoints { host, alarm }) = &mut self.checkpoints else { return Ok(true) };
         let (change, next) = host.checkpoint(self.driver.status()).map_err(no_checkpoint)?;
@@ -411,8 +415,8 @@ impl Run<'_, '_> {
         Ok(())
     }
 
-    /// The driver first hears of waits for a CPU, which extend its deadline. Events are dropped once that has passed, so it
-    /// stays passed.
+    /// Whether the driver's deadline has passed. In real time, waits for a CPU extend that deadline first. Once true it
+    /// stays true, because later events are dropped.
     fn is_over(&mut self, now: Nanos) -> bool {
         let Cluster { context, lag, .. } = self.cluster;
         if !context.site.world.is_deterministic() {
@@ -444,7 +448,7 @@ impl Run<'_, '_> {
         self.tell_driver(now, |run| run.driver.on(now, event))
     }
 
-    /// Lets the driver act, unless it is too late, and executes all commands.
+    /// Calls `tell` to pass something to the driver, unless its deadline has passed. Then executes the driver's commands.
     fn tell_driver(&mut self, now: Nanos, tell: impl FnOnce(&mut Self)) -> Result<(), String> {
         let known = self.driver.faults().len();
         if !self.is_over(now) {
@@ -499,7 +503,9 @@ impl Run<'_, '_> {
                 }
                 Command::Completed { client, event, note, .. } => {
                     self.note_exchange(client, event);
-                    note.into_iter().for_each(|(node, note)| self.cluster.note(node, note));
+                    if let Some((node, note)) = note {
+                        self.cluster.note(node, note);
+                    }
                     continue;
                 }
                 other => {
@@ -513,7 +519,8 @@ impl Run<'_, '_> {
         Ok(())
     }
 
-    /// Records the first failure of a client program. A fault may rightly block one.
+    /// Records the first failure of a client program. A hang after a fault does not count, because the fault may be
+    /// blocking the program.
     fn note_client_failure(&mut self, transport: &Transport) {
         if !self.has_client_failed
             && let Some(failure) = transport.failures.borrow().last()
@@ -534,7 +541,8 @@ impl Run<'_, '_> {
         );
         self.broken_reader = None;
         self.hangs = failures.hangs();
-        // After a fault it may rightly wait for a node, which a control decides.
+        // After a fault, the reader's program may hang because it waits for a node. A control run decides whether that is
+        // so.
         let is_broken = failures.is_broken() || (self.hangs > 0 && !self.has_injected);
         if is_broken && serving.all(Node::listens) {
             self.broken_reader =
@@ -543,7 +551,7 @@ impl Run<'_, '_> {
         }
     }
 
-    /// Keeps the last request of an operation that is in the history.
+    /// Records the text of the last request and response of an operation, if that operation is in the history.
     fn note_exchange(&mut self, client: usize, event: Option<u64>) {
         let transcript = self.transports[client].as_mut().and_then(|it| it.transcript.take());
         if let Some((event, (node, (request, response)))) = event.zip(transcript) {
@@ -551,7 +559,8 @@ impl Run<'_, '_> {
         }
     }
 
-    /// The clients of a script and of concurrent reads come without one.
+    /// Takes a client's transport for a task. The clients of a script and of concurrent reads get theirs here, on first
+    /// use.
     fn take_transport(&mut self, client: usize) -> Box<Transport> {
         let Context { site, launcher, .. } = &self.cluster.context;
         self.transports[client].take().unwrap_or_else(|| {

@@ -1,4 +1,4 @@
-//! Takes the samples that the driver asks for after the faults. The driver decides when, and how often.
+//! Samples the health of the cluster after the faults. The driver decides when, and how often.
 
 use super::suite;
 use crate::cluster::commands::Finished;
@@ -15,17 +15,17 @@ use std::collections::BTreeSet;
 
 #[derive(Default)]
 pub(super) struct Sampler {
-    /// Which nodes listened before the faults, unless they are services.
+    /// Which nodes listened on a port before the faults. It is used for plain processes, which have no health checks.
     listeners: Vec<Sample>,
     has_sampled_services: bool,
-    /// The nodes that take no part in the election, and how often followers had changed its outcome at the last sample.
+    /// The nodes that take no part in the election, and how often the presumed leader had changed by the last sample.
     election: Option<(BTreeSet<NodeId>, u64)>,
     /// The last execution of the suite.
     suite: Option<Finished>,
 }
 
 impl Sampler {
-    /// Before the faults.
+    /// Creates a sampler. It must be called before the faults, to see which nodes listen then.
     pub(super) fn new(cluster: &Cluster, plan: &Plan) -> Sampler {
         let has_ending = plan.load.template.as_ref().is_some_and(|template| template.has_ending());
         Sampler {
@@ -34,7 +34,7 @@ impl Sampler {
         }
     }
 
-    /// None if the cluster lacks what the stage samples.
+    /// Takes one sample. Returns `None` if the cluster lacks what the stage samples, such as an election or a suite.
     pub(super) async fn sample(
         &mut self,
         cluster: &mut Cluster,
@@ -76,7 +76,7 @@ impl Sampler {
         let (now, is_first) =
             (cluster.now(), !std::mem::replace(&mut self.has_sampled_services, true));
         if is_first {
-            // A check that passed during the faults says nothing.
+            // A health check that passed during the faults does not show recovery, so wait for a new one.
             cluster.services.await_health(now);
         }
         cluster.services.sample_activity(&cluster.nodes, is_first, now);
@@ -113,7 +113,8 @@ impl Sampler {
             !outsiders.contains(&node.id) && !node.is_killed() && node.crashed().is_none()
         });
         let live = Vec::from_iter(live.map(|node| node.id));
-        // An old status would look like an overlap of leaders.
+        // Poll `status` less often in overtime, except for `one-leader`, to which a stale status would look like two
+        // leaders.
         if let Some(overdue) = cluster.overtime.overdue()
             && !plan.oracle.checks.contains(&Property::ONE_LEADER)
         {
@@ -123,12 +124,12 @@ impl Sampler {
         let result = if is_settled { Ok(()) } else { Err(String::new()) };
         reading.samples.after.push(Sample::new(Probe::Election, NodeId(1), result));
         reading.samples.unfinished.clone_from(outsiders);
-        // A split brain may recur, and no client would notice.
+        // After a split brain the election must stay settled for longer, because it may recur and no client would notice.
         let may_recur = plan.target.is_election() && observer.has_overlapped();
         reading.steady = if may_recur { STEADY * 5 } else { STEADY };
         reading.outlook = match observer.wrong_rule() {
             Some(reason) => Outlook::Misdescribed(reason),
-            // A leader that has exited never steps down.
+            // A leader that has crashed never reports that it steps down, so overtime would not help.
             None if cluster.has_crashed() || observer.is_in_doubt(&live) => Outlook::UsualTimeOnly,
             None => Outlook::MayRecover,
         };

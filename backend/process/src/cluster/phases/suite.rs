@@ -11,10 +11,10 @@ use chaos_plan::plan::Plan;
 use chaos_plan::plan::template::{CommandKind, TestCommand};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Faults reach all tests of a suite that takes less.
+/// A suite that takes longer than this starts before the faults, so that they can also hit its later tests.
 const SLOW: Nanos = Nanos::from_secs(4);
 
-/// The error says why the suite can show nothing.
+/// Runs the suite twice without faults, and records which tests pass. It fails if the suite as a whole does.
 pub(super) async fn record(cluster: &mut Cluster, command: &TestCommand) -> Result<(), String> {
     let (mut passed, mut excluded, mut took) = (BTreeSet::new(), BTreeSet::new(), Nanos::ZERO);
     for which in ["", " when it runs a second time"] {
@@ -26,7 +26,9 @@ pub(super) async fn record(cluster: &mut Cluster, command: &TestCommand) -> Resu
         excluded.extend(named(TestOutcome::Failed));
         passed = named(TestOutcome::Passed).filter(|it| !excluded.contains(it)).collect();
         let has_others = !passed.is_empty() && named(TestOutcome::Failed).next().is_some();
-        if let Some(why) = error(&finished).filter(|_| !has_others) {
+        if let Some(why) = error(&finished)
+            && !has_others
+        {
             let may_move = command.node.is_none()
                 && cluster.context.site.spec.target.has_containers()
                 && passed.is_empty();
@@ -43,7 +45,7 @@ pub(super) async fn record(cluster: &mut Cluster, command: &TestCommand) -> Resu
     Ok(())
 }
 
-/// Starts a slow suite some random time before the faults, which would else meet only its first tests.
+/// Starts a slow suite a random time before the faults, which would otherwise hit only its first tests.
 pub(super) async fn start_early(cluster: &mut Cluster, plan: &Plan) -> Result<(), String> {
     let took = cluster.commands.baseline().map_or(Nanos::ZERO, |baseline| baseline.took);
     let Some(template) = plan.load.template.as_ref().filter(|_| took > SLOW) else { return Ok(()) };
@@ -59,7 +61,8 @@ pub(super) async fn start_early(cluster: &mut Cluster, plan: &Plan) -> Result<()
     cluster.sleep(lead).await
 }
 
-/// Executes the suite once. None if its container has crashed, which is the finding.
+/// Runs the suite once after the faults. Returns `None` if there is no suite, or if its container has crashed, which is a
+/// finding already.
 pub(super) async fn sample(
     cluster: &mut Cluster,
     plan: &Plan,
@@ -91,7 +94,7 @@ fn baseline(cluster: &Cluster) -> &SuiteBaseline {
     cluster.commands.baseline().expect("the boot has recorded it")
 }
 
-/// Records the last execution.
+/// Records the results of the suite's last execution.
 pub(super) fn note(cluster: &mut Cluster, plan: &Plan, finished: Finished, samples: &Samples) {
     let node = command(plan).and_then(|command| command.node).unwrap_or(NodeId(1));
     let SuiteBaseline { passed, excluded, .. } = baseline(cluster);
@@ -110,7 +113,8 @@ pub(super) fn note(cluster: &mut Cluster, plan: &Plan, finished: Finished, sampl
     cluster.record(node, Note::Suite(SuiteResult { required, excluded, failure }));
 }
 
-/// How many connections have led to the nodes. Those of a suite inside a service are not seen.
+/// How many connections test commands have opened to the nodes. `None` for a suite inside a container, whose connections
+/// chaos does not see.
 fn connections(cluster: &Cluster, command: &TestCommand) -> Option<u64> {
     if command.node.is_none() { cluster.commands.connections() } else { None }
 }
@@ -137,7 +141,8 @@ fn required(baseline: &SuiteBaseline, node: NodeId) -> Vec<Sample> {
     all.map(|(name, result)| Sample::new(Probe::Test(name.clone()), node, result)).collect()
 }
 
-/// Failures come first, because they explain why other tests skip themselves.
+/// The outcome of each test, and of the whole suite. Failures come first, because they explain why other tests skip
+/// themselves.
 fn sampled(finished: &Finished, node: NodeId) -> Vec<Sample> {
     let mut all = Vec::new();
     for result in [TestOutcome::Failed, TestOutcome::Skipped, TestOutcome::Passed] {

@@ -7,7 +7,7 @@ use chaos_plan::crash_reports::{STILL_RUNNING, first_error, without_colours};
 use chaos_plan::diagnostic::Diagnostic;
 use chaos_run::driver::Driver;
 
-/// How much of a log is quoted. Lines stay whole, because a part of a secret would not be hidden.
+/// How many lines of a log are quoted. Lines stay whole, because a part of a secret would not be recognized and hidden.
 const LINES: usize = 2;
 /// The name of each command of `setup`, which marks that command's lines in the log of its node.
 pub(super) const SETUP_COMMAND: &str = "the command";
@@ -25,7 +25,7 @@ pub(super) fn report(cluster: &mut Cluster) {
     report_since(cluster, Nanos::ZERO);
 }
 
-/// An error from before the last success has not kept the cluster from serving.
+/// Like [`report`], but ignores errors from before `last_success`, which did not keep the cluster from serving.
 fn report_since(cluster: &mut Cluster, last_success: Nanos) {
     let target = &cluster.context.site.spec.target;
     if target.server().is_none() {
@@ -41,7 +41,8 @@ fn report_since(cluster: &mut Cluster, last_success: Nanos) {
     }
 }
 
-/// The same after the faults. A crash or an earlier violation is a finding that names its node.
+/// Reports the suspects if the cluster has not recovered from the faults. After a crash or another violation that is
+/// needless, because the finding names its node.
 pub(super) fn report_if_down(cluster: &mut Cluster, driver: &Driver<'_>, last_success: Nanos) {
     if driver.has_not_recovered() && !cluster.has_crashed() && !cluster.overtime.is_cancelled() {
         report_since(cluster, last_success);
@@ -53,7 +54,7 @@ fn symptom(cluster: &Cluster, node: &Node, last_success: Nanos) -> Option<String
     if node.starts() == 0 || service.is_some_and(|service| service.is_done) {
         return None;
     }
-    // The output of a step of `setup` is in the reason already.
+    // Skip the output of `setup` commands, which the error of the boot quotes already.
     let of_setup = format!("[{}]", SETUP_COMMAND);
     let counts = |line: &&str| !line.trim().is_empty() && !line.starts_with(&of_setup);
     let lines: Vec<_> = log.lines().filter(counts).collect();
@@ -66,7 +67,7 @@ fn symptom(cluster: &Cluster, node: &Node, last_success: Nanos) -> Option<String
     let state = match node.crashed() {
         Some(crash) if crash.status != STILL_RUNNING => format!("exited ({})", crash.status),
         _ if needs_port && !node.listens() => "listens on no TCP port".to_owned(),
-        // The last lines of a node that runs on say nothing about its error.
+        // For a node that keeps running, quote only the error, because its last lines are unrelated.
         None => return error.map(|index| format!("logged an error: {}", quote(index))),
         Some(_) => "logged an error".to_owned(),
     };

@@ -9,7 +9,8 @@ use chaos_plan::plan::template::{CommandKind, TestCommand};
 use std::collections::BTreeMap;
 use std::future::pending;
 
-/// Runs the plan's command of this kind, if it has one. Later commands would fail without it, so the run ends if it has no result.
+/// Runs the plan's command of this kind, if it has one. If the command has no result, the run ends, because later commands
+/// may depend on it.
 pub(super) async fn run(
     cluster: &mut Cluster,
     plan: &Plan,
@@ -20,7 +21,7 @@ pub(super) async fn run(
     else {
         return Ok(());
     };
-    // It may assume that all drivers have finished.
+    // A `finally_` command may assume that all driver commands have finished, so it is skipped if one has not.
     if kind == CommandKind::Finally && cluster.commands.has_unfinished() {
         let (name, result) = (command.name.clone(), CommandResult::Skipped);
         let end = CommandEnd {
@@ -42,7 +43,7 @@ pub(super) async fn run(
     }
 }
 
-/// Runs a command while no other one does.
+/// Runs a command until it exits. No other command may be running.
 pub(super) async fn execute(
     cluster: &mut Cluster,
     command: &TestCommand,

@@ -13,22 +13,23 @@ use std::rc::Rc;
 use std::sync::Arc;
 use tokio::time::{Duration, Instant, sleep};
 
-/// A client program has one link for all nodes.
+/// The index in `links` for a client program, which has one link for all nodes.
 const ALL_NODES: usize = 0;
 
 pub(super) struct Transport {
     pub(super) site: Rc<Site>,
     pub(super) launcher: Arc<dyn Launcher>,
-    /// By the number of the node.
+    /// The open connection to each node, indexed by the node's number.
     links: Vec<Option<Link>>,
     padding: Padding,
     /// When each link was opened.
     opened: BTreeMap<NodeId, Nanos>,
-    /// How long its program takes to start, if the client is a program of the user's.
+    /// The startup time of the client's program. `None` unless the client is a program of the user's.
     pub(super) program: Option<Nanos>,
     /// The first response that broke the protocol. It makes the run unknown.
     pub(super) malformed: Option<String>,
-    /// Since the last response. The boot watches them while its probe has the transport.
+    /// The failures of the client program since its last response. They are shared, so that the boot can watch them while
+    /// its probe borrows the transport.
     pub(super) failures: Rc<RefCell<ClientFailures>>,
     /// The HTTP status of the last attempt.
     pub(super) status: Option<u16>,
@@ -66,7 +67,7 @@ impl Transport {
         Transport { padding: Padding::new(max_value_size), ..self }
     }
 
-    /// What a client program printed last, or that it is silent, as the end of a sentence.
+    /// The client program's last error output, or a hint if it hangs silently, worded to be appended to a sentence.
     pub(super) fn last_error(&self) -> Option<String> {
         let Some(Link::Program(program)) = &self.links[ALL_NODES] else {
             const SILENT: &str =
@@ -76,12 +77,12 @@ impl Transport {
         program.last_error().map(|line| format!("; the client printed: {line}"))
     }
 
-    /// Whether its program has exited or hangs.
+    /// Whether the client is a program that has exited or hung.
     pub(super) fn needs_restart(&self) -> bool {
         self.program.is_some() && self.links[ALL_NODES].is_none()
     }
 
-    /// Starts its program and gives it its time, so that no operation times out because of that.
+    /// Restarts the client program and waits for its startup time, so that the next operation does not time out.
     pub(super) async fn restart(&mut self) {
         if let Ok(link) = self.launcher.software().connect(&self.site, NodeId(1)).await {
             self.links[ALL_NODES] = Some(link);
@@ -94,16 +95,16 @@ impl Transport {
         self.links.fill_with(|| None);
     }
 
-    /// Whether a request would excuse a loss if its outcome were unknown, and can use any connection. The clients of
-    /// known systems may tie a session to theirs.
+    /// Whether a request is a removal that can use any connection. If its outcome were unknown, it would excuse a lost
+    /// element. The clients of known systems are excluded, because they may tie a session to their connection.
     fn may_excuse_loss(&self, request: &Request) -> bool {
         self.site.spec.target.server().is_some()
             && self.program.is_none()
             && is_removal(&request.op.f)
     }
 
-    /// Keeps such a request off a connection to a process that has died, where it would have an unknown outcome although
-    /// nothing can receive it.
+    /// Closes a connection to a process that has died, if the request [may excuse a loss](Transport::may_excuse_loss). On
+    /// that connection its outcome would be unknown, although nothing can receive it.
     pub(super) fn drop_dead_link(
         &mut self,
         node: NodeId,
@@ -179,7 +180,8 @@ impl Transport {
         }
     }
 
-    /// A process that stays open is costly to replace, so chaos waits for its late response.
+    /// The minimum timeout of a request. A long-lived client process is costly to replace, so chaos waits longer for its
+    /// response.
     fn least_timeout(&self, link: &Link) -> Duration {
         let rules = self.site.spec.target.server().and_then(|server| server.http());
         match link {
