@@ -2,8 +2,8 @@
 
 #![no_main]
 
-use chaos_backend_process::image::{Digest, Request, Store};
 use chaos_backend_process::Ids;
+use chaos_backend_process::image::{Digest, Request, Store};
 use std::fs;
 
 libfuzzer_sys::fuzz_target!(|input: &[u8]| {
