@@ -2,7 +2,6 @@
 
 use crate::stage::{Ear, beacons, cast, eventually, links};
 use chaos::facts::Recorded;
-use chaos::plan::Plan;
 use chaos::workload::{draw, load};
 use chaos_cli::process::cluster::execute;
 use chaos_cli::process::launcher::Hosted;
