@@ -78,8 +78,7 @@ fn a_test_of_the_same_name_in_another_target_is_no_evidence() {
     ]);
     let found = test(&home, &CARGO);
     edit(&home, "tests/b.rs", "#[test]", "#[test] #[ignore]");
-    let skipped = verify(&home, &found, &[]);
-    assert!(matches!(skipped.status.code(), Some(2 | 3)), "{skipped}");
+    verify(&home, &found, &[]).code(3);
     // Cargo builds the program that the test starts, too.
     edit(&home, "tests/b.rs", "#[ignore]", "");
     edit(&home, "src/main.rs", "{}", "{ std::process::exit(1) }");

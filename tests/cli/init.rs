@@ -225,21 +225,22 @@ fn a_suite_that_names_a_public_host_is_not_proposed() {
     }
 }
 
-#[test(slow, needs(Namespaces, Python))]
+/// The trial is an exact run, because in real time a busy machine would leave it unknown.
+#[test(slow, needs(Namespaces, Kernel, Python))]
 fn curl_commands_become_rules_or_show_their_exchange() {
     let server = fs::read_to_string(repository("tests/services/service.py")).unwrap();
     let home = project(&[("server.py", &server)]);
     let init = |path| {
         let write = format!(r#"curl localhost:8000/{path} --json '{{"text": "a"}}'"#);
-        home.chaos(&["init", "--curl", &write, "--curl", "curl localhost:8000/notes/17"])
+        home.chaos(&["init", "--exact", "--curl", &write, "--curl", "curl localhost:8000/notes/17"])
     };
     let ended = init("wrong").code(2);
     assert!(
         ended.out.contains("→ POST /wrong") && !home.path().join("workload.yaml").exists(),
         "{ended}"
     );
-    let ended = init("notes");
-    assert!(ended.out.contains("works") || ended.out.contains("overloaded"), "{ended}");
+    let ended = init("notes").code(0);
+    assert!(ended.out.contains("works    "), "{ended}");
     assert_eq!(
         workload(&home)["target"]["client"]["http"]["confirm"]["request"],
         "GET /notes/${id}"
