@@ -9,7 +9,8 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-/// Only Python needs an agent, which would change the runs of other programs. So a first boot or test shows whether there is any.
+/// Boots each workload once, or runs its test, to see whether it uses Python. Only Python needs an injected coverage agent,
+/// which would change the runs of other programs.
 pub(super) fn look_for_python(spec: &mut Spec, trials: Trials<'_>, collector: &Collector) {
     for workload in 0..spec.start.workloads.len() {
         let plan = spec.plan(Turn { workload, number: 0 });
@@ -24,7 +25,7 @@ pub(super) fn look_for_python(spec: &mut Spec, trials: Trials<'_>, collector: &C
         collector.has_python().then(|| collector.selection.rules());
 }
 
-/// Saves after each run, before the journal has it, so that `--resume` lacks nothing.
+/// Saves the coverage after each run, before the journal has the run, so that a resumed campaign lacks no coverage.
 pub(super) struct CoverageSink {
     pub collector: Arc<Collector>,
     pub campaign: PathBuf,

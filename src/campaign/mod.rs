@@ -74,14 +74,15 @@ use worlds::cached::Executions;
 /// A campaign that is ready to run.
 pub struct Campaign {
     spec: Spec,
-    /// The interrupted campaign that this one continues, and the file to continue.
+    /// The journal of the interrupted campaign that this one resumes, and its open `runs.jsonl`.
     resumed: Option<(Journal, fs::File)>,
-    /// For a shard of `--on`, the folder of the whole campaign, which runs the controls.
+    /// If this is a shard on a cluster (`--on`), the folder of the whole campaign. Only the whole campaign runs controls.
     whole: Option<PathBuf>,
 }
 
 impl Campaign {
-    /// Runs the campaign until it is over or interrupted. The last report is optional.
+    /// Runs the campaign until it is over or interrupted. `last` is an additional report, which gets each event after the
+    /// others.
     pub fn run(
         mut self,
         targets: &Targets,
@@ -136,7 +137,7 @@ impl Campaign {
                 if let Err(failure) =
                     remote::follow(agent, &self.spec, targets, &interrupt, &mut results)
                 {
-                    // The failure is the reason, not a Ctrl-C.
+                    // The campaign can be resumed, but reports must not say that the user pressed Ctrl-C.
                     results.left();
                     results.finish();
                     return Err(failure);
@@ -149,12 +150,12 @@ impl Campaign {
         if interrupt.is_set() {
             results.interrupted();
         }
-        // Its processes count towards the CPU time once they have exited.
+        // The world's processes count towards the campaign's CPU time only after they have exited.
         drop(world);
         Ok(results.finish())
     }
 
-    /// All that follows the last run.
+    /// Examines the findings after the last run: runs controls, finds the faults that each needs, shrinks and measures.
     fn examine(
         &self,
         world: &dyn World,
@@ -188,7 +189,7 @@ impl Campaign {
         }
     }
 
-    /// When the last run may start. All jobs of a cluster have the same deadline.
+    /// The time after which no run starts, if there is a `--budget`. All shards on a cluster share one deadline.
     fn deadline(&self) -> Result<Option<Instant>, Failure> {
         let Some(mut left) = self.spec.options.budget.map(Duration::from) else { return Ok(None) };
         if let Some(shared) = self.whole.as_deref().map(Expiry::deadline) {
@@ -199,7 +200,7 @@ impl Campaign {
         Ok(Instant::now().checked_add(left))
     }
 
-    /// Opens the world and creates the folder.
+    /// Opens the world that executes the runs, creates the campaign's folder, and notes both in `spec.start`.
     fn open<'t>(
         &mut self,
         targets: &'t Targets,
@@ -228,7 +229,7 @@ impl Campaign {
         let mut diagnostics: BTreeSet<_> =
             warnings.into_iter().map(|detail| Diagnostic::ComposeDiffers { detail }).collect();
         if self.whole.is_some() {
-            // Its earlier runs may be from other machines.
+            // A resumed shard keeps its stored diagnostics, because its finished runs may come from another machine.
             diagnostics.append(&mut self.spec.start.diagnostics);
         }
         if self.spec.options.engine.is_local() {

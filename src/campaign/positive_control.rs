@@ -13,7 +13,7 @@ use std::sync::Arc;
 pub(super) fn run(spec: &Spec, trials: Trials<'_>, results: &mut Results) {
     for (index, workload) in spec.start.workloads.iter().enumerate() {
         let Some(part) = results.so_far().runs.part(&workload.name) else { continue };
-        // Some seeds only read.
+        // The plans of some seeds write nothing that a wipe could lose, so several seeds are tried.
         let control = |number| wipe::plan(&spec.plan(Turn { workload: index, number }));
         if part.status() == Status::Valid
             && part.tally.runs() >= MIN_CAMPAIGN_RUNS

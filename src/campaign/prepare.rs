@@ -31,7 +31,7 @@ use std::thread;
 use std::time::{Duration, Instant, SystemTime};
 
 impl Campaign {
-    /// A new campaign.
+    /// Loads the workloads that the options name, and prepares a new search.
     pub fn new(options: &CampaignOptions, targets: &Targets) -> Result<Campaign, Failure> {
         if let Some(flag) = options.conflict_with_auto() {
             return Err(anyhow!("`-n auto` cannot be combined with `{flag}`: give `-n` a number"))
@@ -80,7 +80,7 @@ impl Campaign {
         Ok(Campaign::of(saved.options, source, files, start, BTreeSet::new()))
     }
 
-    /// Adds what its workloads do not test.
+    /// Adds these diagnostics to each workload, to report what the campaign does not test.
     #[cfg(backend)]
     pub fn with_diagnostics(mut self, diagnostics: &[Diagnostic]) -> Campaign {
         for workload in &mut self.spec.start.workloads {
@@ -89,7 +89,7 @@ impl Campaign {
         self
     }
 
-    /// The rest of an interrupted campaign. Only options that do not change its runs may be new.
+    /// Resumes the interrupted search in a folder. Of `options` it takes only those that change no plan, such as `--jobs`.
     pub fn resume(
         folder: &Path,
         options: &CampaignOptions,
@@ -110,7 +110,7 @@ impl Campaign {
         if let Some(origin) = &saved.origin {
             origin::return_to(Path::new(origin), &journal.start.out, &mut out)?;
         }
-        // A Compose file is read with its workload.
+        // Loading a workload also reads its Compose file, whose path is relative to the directory where the campaign began.
         if saved.workloads.iter().any(|own| own.pinned.is_some() && !own.file.exists()) {
             origin.iter().try_for_each(|origin| origin::change_to(origin, &mut [&mut out]))?;
         }
@@ -130,7 +130,7 @@ impl Campaign {
         let (source, files) = (Source::Search(loaded), saved.files());
         let start = CampaignStart { out, kind, ..journal.start.clone() };
         if !saved.options.engine.is_local() {
-            // The journals of the shards have all runs.
+            // A campaign on a cluster skips no run here: it reads all runs again from the journals of its shards.
             return Ok(Campaign::of(saved.options, source, files, start, BTreeSet::new()));
         }
         let done = finished_turns(&journal)?;
@@ -138,7 +138,7 @@ impl Campaign {
         Ok(Campaign { resumed: Some((journal, file)), ..campaign })
     }
 
-    /// A shard of a campaign that runs on several machines. Goes on if it was interrupted.
+    /// Prepares one shard of a campaign on a cluster, or resumes that shard if it was interrupted.
     pub fn shard(folder: &Path, index: u64, targets: &Targets) -> Result<Campaign, Failure> {
         let warning = Inputs::read(folder).unavailable()?.compare().unavailable()?;
         let mut campaign = Campaign::part(folder, index, targets)?;
@@ -155,7 +155,8 @@ impl Campaign {
         let shard = Shard::new(index, of).ok_or_else(|| anyhow!("shard {index} of {of}"));
         let out = folder.join(remote::folder(index));
         if out.join("campaign.json").exists() {
-            // The cluster may have lost a machine that still works.
+            // The cluster may have restarted this shard while its previous job still runs. That job stops when its lease
+            // expires.
             let began = Instant::now();
             while is_running(&out) && began.elapsed() < LEASE {
                 thread::sleep(Duration::from_secs(1));
@@ -170,11 +171,11 @@ impl Campaign {
             engine: EngineOptions::default(),
             report: ReportOptions::default(),
             keep_regressions: false,
-            // That is done once, for all shards together.
+            // The whole campaign shrinks the findings once, for all shards together.
             no_shrink: true,
             ..options
         };
-        // A job starts in the directory that its cluster gives it.
+        // A shard stores no `origin`, because the cluster chooses the working directory of its job.
         let mut saved = SavedOptions { options, workloads, sampling, overtime, origin: None };
         let kind = saved.search(start.regressions())?;
         let mut loaded = saved.load(targets)?;
@@ -246,7 +247,7 @@ impl Campaign {
         done: BTreeSet<Turn>,
     ) -> Campaign {
         let mut workloads = source.workloads(&options);
-        // A campaign that continues does not read the saved failures again.
+        // A resumed campaign does not read `regressions.jsonl` again, so it keeps the diagnostics that the first reading gave.
         for (workload, earlier) in workloads.iter_mut().zip(&start.workloads) {
             workload.diagnostics.extend(earlier.diagnostics.iter().cloned());
         }

@@ -22,22 +22,23 @@ use std::collections::BTreeMap;
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
-/// The longest that the checks of an execution may take. After that it is unknown.
+/// The time limit for checking one execution. A property that is undecided by then is unknown.
 pub(super) const CHECK_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// The number of every ordinary run in the batch. Trials count from 1.
+/// The number by which the world identifies every ordinary run in a [`Batch`]. Trials are numbered from 1.
 const RUN: usize = 0;
 
-/// New runs pause when this many repetitions wait. Each holds an execution in memory, and a campaign may have no end.
+/// New runs pause when this many stalled runs wait for their repetition. Each holds an execution in memory, and a campaign may
+/// have no end.
 const MAX_DEFERRED: usize = 32;
-/// Repetitions use one in this many of a world's jobs.
+/// Stalled runs are repeated with the world's number of jobs divided by this, so that they do not stall again.
 const QUIET_DIVISOR: usize = 8;
 
-/// An experiment, and when it is stopped if its trials are not done.
+/// An experiment with the deadline at which it is stopped, even if it has trials left.
 pub(super) struct Task<T> {
     pub(super) experiment: Experiment<T>,
     pub(super) deadline: Option<Instant>,
-    /// Replaces that while it waits for the repetition of a stalled run.
+    /// The deadline that applies instead while the experiment waits for the repetition of a stalled run.
     pub(super) repetition_deadline: Option<Instant>,
 }
 
@@ -49,9 +50,9 @@ impl<T> Task<T> {
     }
 }
 
-/// The ordinary runs. Each leads to an experiment, which mostly concludes at once.
+/// The source of a campaign's ordinary runs. Each finished run leads to an experiment, which usually needs no trial.
 pub(super) trait RunSource<T>: Sync {
-    /// None if there is none now. A conclusion may change that.
+    /// The plan of the next run. None if no run can start now; the conclusion of an experiment may change that.
     fn next(&self) -> Option<Plan>;
 
     /// See [`Batch::shares_boot`].
@@ -68,7 +69,7 @@ pub(super) trait RunSource<T>: Sync {
     fn reached(&self, _plan: &Plan, _time: Nanos) {}
 }
 
-/// Executes all runs and their experiments. `concluded` may take long, because the other CPUs go on meanwhile.
+/// Executes all runs and their experiments. The callback `concluded` may be slow: it blocks only its own thread.
 pub(super) fn run<T>(
     trials: Trials<'_>,
     runs: &dyn RunSource<T>,
@@ -78,7 +79,7 @@ pub(super) fn run<T>(
     Scheduler { show, ..Scheduler::new(trials, Some(runs), concluded) }.finish();
 }
 
-/// Executes one experiment, for at most this time.
+/// Executes the trials of one experiment until it concludes, or until `limit` has passed.
 pub fn conclude<T: Send>(
     trials: Trials<'_>,
     experiment: Experiment<T>,
@@ -95,7 +96,8 @@ pub fn conclude<T: Send>(
 
 struct Scheduler<'a, T> {
     trials: Trials<'a>,
-    /// How many trials an experiment may be ahead. They are read in order, and one may take longer than others.
+    /// How many trials of an experiment may start before their results are needed. An experiment reads results in order, so one
+    /// slow trial would otherwise leave CPUs idle.
     ahead: usize,
     quiet_jobs: usize,
     show: Show<'a>,
@@ -105,15 +107,15 @@ struct Scheduler<'a, T> {
 }
 
 struct State<T> {
-    /// The oldest first.
+    /// The experiments that have not concluded. Keys increase, so the oldest comes first.
     tasks: BTreeMap<usize, Task<T>>,
-    /// The trials that are executed and still needed, each with the key of its task.
+    /// By their number in the batch, the trials that are executing and still needed, each with the key of its task.
     running: BTreeMap<usize, (usize, TrialId)>,
-    /// The last key of either map.
+    /// The last key that was given out. `tasks` and `running` share this counter.
     last_key: usize,
-    /// The ordinary runs that are being executed.
+    /// The number of ordinary runs that are executing.
     runs: usize,
-    /// Whether new runs wait until all repetitions are done.
+    /// Whether new runs wait until all stalled runs are repeated. See [`MAX_DEFERRED`].
     is_paused: bool,
 }
 
@@ -121,7 +123,7 @@ struct State<T> {
 enum Wanted {
     /// See [`Experiment::propose`].
     Trial { ahead: usize },
-    /// Only while fewer than `jobs` plans are being executed.
+    /// The repetition of a stalled run, which starts only while fewer than `jobs` plans are executing.
     Repetition { jobs: usize },
 }
 
@@ -160,7 +162,8 @@ impl<T> State<T> {
         Some((number, plan))
     }
 
-    /// None if the trial is no longer needed.
+    /// Gives the result of a trial to its experiment. Returns the experiment's progress and any conclusion, or None if it no
+    /// longer needs the trial.
     fn observe(
         &mut self,
         number: usize,
@@ -214,7 +217,8 @@ impl<'a, T> Scheduler<'a, T> {
         state.tasks.insert(key, task);
     }
 
-    /// Experiments remain only after an interruption, or if the world has broken down.
+    /// Executes all plans, and then stops the experiments that remain. Some remain only after an interruption, or if the world
+    /// has broken down.
     fn finish(self) {
         self.trials.world.execute(&self);
         self.stop(|_| true);

@@ -9,7 +9,7 @@ use chaos_node::Nanos;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// Different tests, and different assertions, that a campaign counts.
+/// The maximum number of distinct tests, and of distinct assertions, that a campaign counts.
 const MOST: usize = 100_000;
 
 /// What became of an assertion in a run.
@@ -17,7 +17,7 @@ const MOST: usize = 100_000;
 pub struct AssertionResult {
     #[serde(flatten)]
     pub assertion: Assertion,
-    /// Whether it was ever true.
+    /// Whether the assertion's condition was ever true.
     pub held: bool,
     pub failed: bool,
 }
@@ -105,7 +105,7 @@ pub struct TestTotal {
     pub passed: u64,
     pub failed: u64,
     pub skipped: u64,
-    /// The sum and the number of the times that it reported.
+    /// The sum and the number of the durations that the test runner reported for this test.
     time: (Nanos, u64),
 }
 
@@ -124,7 +124,7 @@ impl TestTotal {
 }
 
 impl AssertionTotal {
-    /// Whether it should have held in some run, and no run says anything about it.
+    /// Whether the assertion must hold in some run, and has neither held nor failed in any.
     pub fn is_missed(&self) -> bool {
         self.assertion.kind.is_expected() && self.held + self.failed == 0
     }
@@ -156,7 +156,7 @@ impl Cases {
             let total = self.assertions.entry(key).or_insert_with(new);
             (total.held, total.failed) =
                 (total.held + u64::from(*held), total.failed + u64::from(*failed));
-            // The same on each machine, in whatever order runs end.
+            // The greatest location is kept, so that the result does not depend on the order in which runs end.
             if assertion.location > total.assertion.location {
                 total.assertion.location.clone_from(&assertion.location);
             }
@@ -171,14 +171,14 @@ impl Cases {
             .map(|it| it.name.as_str())
     }
 
-    /// Those that failed most often come first.
+    /// The totals of all tests. The tests that failed most often come first.
     pub fn tests(&self) -> Vec<&TestTotal> {
         let mut all: Vec<_> = self.tests.values().collect();
         all.sort_by_key(|test| std::cmp::Reverse(test.failed));
         all
     }
 
-    /// Those that failed come first, and then those that were missed.
+    /// The totals of all assertions. Failed assertions come first, and then those that were [missed](AssertionTotal::is_missed).
     pub fn assertions(&self) -> Vec<&AssertionTotal> {
         let mut all: Vec<_> = self.assertions.values().collect();
         all.sort_by_key(|it| std::cmp::Reverse((it.failed, it.is_missed())));

@@ -10,18 +10,19 @@ use chaos::world::WorldKind;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-/// Fewer faults may all miss by chance, as when they wait for an election.
+/// The number of attempted faults from which it is reported that none was injected. Fewer may all miss by chance, as when they
+/// wait for an election.
 const MISSES: u64 = 10;
 
 /// A diagnostic in a campaign.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Reported<'a> {
     pub diagnostic: Diagnostic,
-    /// That of its code, unless it is a warning that is allowed or denied.
+    /// The severity of the diagnostic's code, unless it is a warning that the user allows or denies.
     pub severity: Severity,
-    /// None if it is about the whole campaign.
+    /// The workload that the diagnostic is about. None if it is about the whole campaign.
     pub workload: Option<&'a str>,
-    /// A run that shows it.
+    /// A run that shows what the diagnostic says.
     pub example: Option<&'a RunRecord>,
 }
 
@@ -31,7 +32,8 @@ impl Reported<'_> {
     }
 }
 
-/// `later` are those about findings and saved failures, each with its workload.
+/// All diagnostics of a campaign, the most severe first. `later` are those about findings and saved failures, each with its
+/// workload.
 pub(super) fn all<'a>(
     start: &'a CampaignStart,
     runs: &'a Runs,
@@ -64,13 +66,14 @@ pub(super) fn all<'a>(
             .cloned()
             .chain(merged(&part.in_all_valid_runs));
         for diagnostic in recorded.chain(of_totals(workload, part, runs)) {
-            // Advice about the campaign would distract from the step to correct.
+            // If `setup` failed in all runs, warnings would distract from the step that the user must correct.
             if has_failed_setup(part) && diagnostic.code().severity == Severity::Warning {
                 continue;
             }
             // A workload that demonstrates a weakness needs no other evidence than its violation.
             let has_shown = workload.expect.is_some() && part.tally.invalid > 0;
-            // A fix may be what hides the fault from clients, and a verification says itself how far it got.
+            // In a verification, the fix may be why clients notice no fault, and the verdict already says how many runs there
+            // were.
             if start.verifies().is_some()
                 && matches!(diagnostic, Diagnostic::FaultsUnnoticed | Diagnostic::NoRun)
             {
@@ -99,7 +102,7 @@ pub(super) fn all<'a>(
         if let Some(run) = part.repeated.first() {
             add(name, Diagnostic::RepeatedAfterStall { runs: part.repeated.runs }, Some(run));
         }
-        // Without a verdict, the error is the likely cause, which must not be allowed.
+        // If no run has a verdict, the logged error is the likely cause. It is then no warning, which the user could allow.
         if let Some(run) = part.logged_errors.first()
             && part.tally.runs() > part.tally.unknown
         {
@@ -111,7 +114,8 @@ pub(super) fn all<'a>(
     all
 }
 
-/// Whether it is about the breadth of a search. The replay of a failure is one scenario, which has sufficed once.
+/// Whether a diagnostic is about the breadth of a search. It does not apply to the replay of a failure, whose one scenario has
+/// already shown the bug.
 fn needs_campaign(diagnostic: &Diagnostic) -> bool {
     matches!(
         diagnostic,
@@ -144,7 +148,8 @@ fn of_cases(start: &CampaignStart, runs: &Runs) -> Vec<Diagnostic> {
     all
 }
 
-/// A replay repeats one run, which says nothing about the others.
+/// A diagnostic about tests that failed in every exact run, and so are not flaky. A replay repeats one run, which cannot show
+/// that.
 fn always_failing(start: &CampaignStart, runs: &Runs) -> Option<Diagnostic> {
     let is_exact_test = WorldKind::named(&start.world) == WorldKind::Exact
         && start.workloads.iter().all(|it| it.test);
@@ -170,7 +175,8 @@ fn has_failed_setup(part: &Part) -> bool {
             .any(|diagnostic| matches!(diagnostic, Diagnostic::SetupFailed { .. }))
 }
 
-/// The errors of a cluster that stays down need no rule.
+/// A diagnostic about responses that no rule of the workload explains. There is none if the cluster did not recover, since its
+/// errors are then expected.
 fn unexplained(part: &Part) -> Option<Diagnostic> {
     if part.suspicions.keys().any(|failure| failure.id.property() == Property::RECOVERY.name()) {
         return None;
@@ -180,7 +186,8 @@ fn unexplained(part: &Part) -> Option<Diagnostic> {
     Some(Diagnostic::UnexplainedResponses { operations, commonest: commonest.clone() })
 }
 
-/// A new failure can hide an accepted one, or take the place of its run.
+/// A diagnostic for each accepted finding that did not occur. There are none after a new failure, which can hide an accepted
+/// one.
 fn accepted_not_seen(workload: &WorkloadStart, part: &Part) -> Vec<Diagnostic> {
     if part.tally.status() == Status::Invalid {
         return Vec::new();
@@ -282,7 +289,7 @@ fn not_checked(workload: &WorkloadStart, part: &Part) -> Option<Diagnostic> {
     (!items.is_empty()).then_some(Diagnostic::NotChecked { items })
 }
 
-/// Joins those that differ only in their nodes.
+/// Joins the diagnostics that differ only in the nodes that they name.
 fn merged(diagnostics: &BTreeSet<Diagnostic>) -> Vec<Diagnostic> {
     use Diagnostic::{NeverJoined, NeverResponded};
     let mut all = Vec::new();
@@ -298,7 +305,8 @@ fn merged(diagnostics: &BTreeSet<Diagnostic>) -> Vec<Diagnostic> {
     all
 }
 
-/// Whoever accepts a test may mean all of its subtests, but nobody has accepted a second crash.
+/// A diagnostic if an accepted id covers several different failures. Accepting a test may include its subtests, but accepting
+/// one crash does not include another.
 fn of_acceptance(id: &Id, covered: &Covered) -> Option<Diagnostic> {
     let narrower: Vec<_> = covered.narrower.iter().map(Id::to_string).collect();
     if narrower.len() > 1 && id.property() == Property::NO_CRASH.name() {
@@ -311,7 +319,7 @@ fn of_acceptance(id: &Id, covered: &Covered) -> Option<Diagnostic> {
     }
 }
 
-/// How far the faults got, unless the system noticed one.
+/// A diagnostic if no fault was injected, none took effect, or the system noticed none.
 fn of_faults(workload: &WorkloadStart, part: &Part) -> Option<Diagnostic> {
     if !part.has_injected {
         if let Some(first) = part.not_injected.first().and_then(|run| run.not_injected.clone()) {

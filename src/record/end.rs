@@ -17,7 +17,7 @@ use chaos_node::Nanos;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// The end of a campaign.
+/// The results of a campaign: so far while it runs, and final at its end.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct CampaignEnd {
     pub start: CampaignStart,
@@ -30,9 +30,9 @@ pub struct CampaignEnd {
     pub controls: Vec<Control>,
     pub remarks: BTreeSet<Remark>,
     pub coverage: Option<Arc<Coverage>>,
-    /// Whether it was stopped before its end.
+    /// Whether the campaign was stopped before its end.
     pub interrupted: bool,
-    /// Real time.
+    /// How long the campaign took, in real time.
     pub elapsed: Nanos,
     /// CPU time of chaos itself, network switch included.
     pub tester_cpu: Nanos,
@@ -40,15 +40,15 @@ pub struct CampaignEnd {
     pub node_cpu: Nanos,
 }
 
-/// A mark of a target.
+/// How many runs reached a [mark](chaos_node::Mark) of a target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MarkCount<'a> {
     pub target: &'a str,
     pub name: &'a str,
     pub about: &'a str,
-    /// The runs that reached it.
+    /// The number of runs that reached the mark.
     pub runs: u64,
-    /// All runs of the target.
+    /// The number of all runs of the target.
     pub of: u64,
 }
 
@@ -67,11 +67,11 @@ pub enum Expectation {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Recurrence {
     StillFails,
-    /// It fails with another kind of violation.
+    /// The saved plan fails with another kind of violation.
     FailsOtherwise,
     Passes,
     Unknown,
-    /// It belongs to another shard, or the campaign ended before it.
+    /// The saved plan did not run: it belongs to another shard, or the campaign ended first.
     NotMade,
 }
 
@@ -81,7 +81,7 @@ pub struct NotReproduced<'a> {
     pub kind: &'a ViolationKind,
     /// The reason, as a sentence.
     pub why: String,
-    /// A command that may reproduce it.
+    /// A command that may reproduce the failure.
     pub retry: Option<String>,
 }
 
@@ -114,7 +114,7 @@ impl CampaignEnd {
         marks
     }
 
-    /// What all reports list, the most severe first.
+    /// The diagnostics that all reports list, the most severe first.
     pub fn diagnostics(&self) -> Vec<Reported<'_>> {
         let remarks = self.remarks.iter();
         let mut later: Vec<_> =
@@ -166,8 +166,8 @@ impl CampaignEnd {
         all.filter_map(|own| Some((own, self.expectation(own)?))).collect()
     }
 
-    /// None if the workload expects nothing, if it has no finished run, or if there was no violation but
-    /// some run could not be judged.
+    /// Whether a workload showed the violation that it expects. None if it expects none, if it has no finished run, or if there
+    /// was no violation but some run is unknown.
     pub fn expectation(&self, workload: &WorkloadStart) -> Option<Expectation> {
         let (property, part) = (workload.expect?, self.runs.part(&workload.name)?);
         let found = part.violated(property);
@@ -191,7 +191,7 @@ impl CampaignEnd {
         self.decide(workload, &self.diagnostics())
     }
 
-    /// An expected violation that is missing is a failure, unless there was no time to find it.
+    /// The result of one workload. If its expected violation is missing, it has failed, unless the campaign was interrupted.
     fn decide(&self, workload: &WorkloadStart, diagnostics: &[Reported<'_>]) -> Status {
         let of_runs = match self.expectation(workload) {
             Some(Expectation::Met { .. }) => Status::Valid,
@@ -226,7 +226,7 @@ impl CampaignEnd {
         matches!(found, Some(Expectation::Met { .. }))
     }
 
-    /// The repeated failures and their results.
+    /// The regressions that the campaign started with, and whether each still fails.
     pub fn recurrences(&self) -> Vec<(&Tried, Recurrence)> {
         let all = self.start.regressions().iter();
         all.map(|tried| (tried, self.recurrence(&tried.regression))).collect()
@@ -250,7 +250,7 @@ impl CampaignEnd {
         }
     }
 
-    /// What the neighbours of a saved failure did, if its own plan no longer shows it.
+    /// The results of a regression's plan under other schedules, if the plan itself passes now.
     pub fn verification(&self, known: &Regression) -> Option<&Verification> {
         self.runs.repeated(self.start.position(&known.workload), known.seed)?.verification.as_ref()
     }
@@ -291,7 +291,7 @@ impl CampaignEnd {
         !self.is_stale(known) && self.recurrence(known) != Recurrence::Passes
     }
 
-    /// Whether its seed gives a different plan now, which does not fail in the same way.
+    /// Whether a regression's workload has changed so that it gets another plan, which does not fail in the same way.
     fn is_stale(&self, known: &Regression) -> bool {
         let tried = self.start.regressions().iter().find(|tried| tried.regression == *known);
         tried.is_some_and(|tried| tried.changed) && self.recurrence(known) != Recurrence::StillFails
@@ -354,7 +354,7 @@ impl CampaignEnd {
         }
     }
 
-    /// The kind of a saved failure, if runs violated something, but not that.
+    /// The kind of the saved failure that a replay repeats, if its runs failed only in other ways.
     pub fn differs(&self) -> Option<&ViolationKind> {
         let saved = self.start.repeats()?;
         let first: Vec<_> = self.runs.failures().filter_map(|mut runs| runs.next()).collect();

@@ -16,7 +16,8 @@ pub enum CampaignEvent {
         workload: String,
         seed: u64,
     },
-    /// A run has reached this time of its plan. None for a run in real time, which starts now.
+    /// A run has reached this virtual time of its plan. A run in real time sends the event once, at its start and without a
+    /// time.
     Reached {
         seed: u64,
         time: Option<Nanos>,
@@ -34,7 +35,7 @@ pub enum CampaignEvent {
     Estimated(u64),
     /// An exact run has failed. Before it is saved, it may be executed a second time.
     Failed(Box<RunRecord>),
-    /// A resumed campaign has finished this run before.
+    /// A run that had finished before the campaign was resumed.
     Recalled(Box<RunRecord>),
     /// A run is checked, and its folder is written if it has one.
     RunEnded(Box<RunRecord>),
@@ -42,12 +43,12 @@ pub enum CampaignEvent {
     Watching {
         workload: String,
         seed: u64,
-        /// The title of its failure.
+        /// The title of the run's failure.
         failure: String,
         containers: Vec<String>,
         time: Nanos,
     },
-    /// All runs are over, and the operations of this one are repeated without faults.
+    /// A control begins: the operations of this run are repeated without faults.
     Controlling {
         workload: String,
         seed: u64,
@@ -71,21 +72,21 @@ pub enum CampaignEvent {
     /// A saved failure did not reproduce, so its plan runs under other schedules.
     Verifying {
         title: String,
-        /// How many must pass.
+        /// The number of schedules that must pass.
         schedules: u64,
-        /// Those, and the executions of its original plans.
+        /// The number of all trials: those schedules, and the executions of the failure's original plans.
         trials: u64,
-        /// Those that passed before an interruption.
+        /// The number of schedules that passed before an interruption.
         done: u64,
     },
-    /// That verification has advanced.
+    /// The verification of a saved failure has reached a milestone.
     Verified(Milestone),
     /// The user pressed Ctrl-C: runs in progress are cancelled.
     Interrupted,
     Ended(Box<CampaignEnd>),
 }
 
-/// A report that is written while a campaign runs: to the terminal, a file or a page.
+/// A report that is written while a campaign runs, to the terminal or to a file.
 pub trait Sink: Send {
     /// Called for every event, in order. An error is reported at the end of the campaign, which goes on.
     fn event(&mut self, event: &CampaignEvent) -> std::io::Result<()>;

@@ -19,9 +19,9 @@ use std::path::Path;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum State<'a> {
     New,
-    /// With the reason.
+    /// The workload accepts the finding, for this reason.
     Accepted(&'a str),
-    /// Its workload has `expect`.
+    /// The workload expects this violation, with the key `expect`.
     Expected,
 }
 
@@ -32,24 +32,25 @@ pub struct Finding<'a> {
     pub id: Id,
     pub title: Title,
     pub state: State<'a>,
-    /// Whether its id may name faults that it does not need, because trials are missing.
+    /// Whether `id` may name faults that the finding does not need, because trials are missing.
     pub is_provisional: bool,
     pub runs: u64,
     /// A run with as few other faults as possible, and its failure.
     pub example: &'a RunRecord,
     pub failure: Failure,
-    /// Some of the other runs.
+    /// Some other runs with this finding.
     pub others: Vec<&'a RunRecord>,
-    /// The properties that its runs violated as a consequence.
+    /// The properties that the finding's runs violated only as a consequence of it.
     pub consequences: BTreeSet<Property>,
-    /// Whether some of its runs leave open which anomaly they have.
+    /// Whether the histories of some runs leave open which anomaly they have.
     has_ambiguous: bool,
-    /// Whether the workload has another anomaly, for which an ambiguous history could stand too.
+    /// Whether the workload also has another anomaly. An ambiguous history could then be either, and does not count for this
+    /// finding.
     needs_proof: bool,
-    /// None until it is examined.
+    /// The faults that the finding needs. None until it is examined.
     pub cause: Option<&'a Cause>,
     pub shrunk: Option<&'a ShrunkRun>,
-    /// The control that violates its property too.
+    /// The control without faults, if it violates the same property.
     pub control: Option<&'a Control>,
 }
 
@@ -60,7 +61,7 @@ pub enum FixVerdict {
     Fixed,
     /// The failure occurred again.
     NotFixed,
-    /// It did not occur, but evidence is missing, or another failure occurred.
+    /// The failure did not occur, but evidence is missing, or another failure occurred.
     NotVerified,
 }
 
@@ -96,7 +97,7 @@ impl<'a> Finding<'a> {
         self.consequences.extend(other.consequences);
     }
 
-    /// The id of its ambiguous runs, which accepting it does not cover.
+    /// The id of the finding's runs whose anomaly is ambiguous. Accepting the finding's own id does not cover them.
     pub fn ambiguous_id(&self) -> Option<Id> {
         (self.has_ambiguous && !self.id.is_ambiguous()).then(|| self.id.unclassified())
     }
@@ -113,7 +114,7 @@ impl<'a> Finding<'a> {
         }
     }
 
-    /// Its line for `regressions.jsonl`, still without a plan and a commit. None if it is accepted or expected.
+    /// The finding's line for `regressions.jsonl`, still without a plan and a commit. None if it is accepted or expected.
     pub fn regression(&self, world: WorldKind, mutant: Option<&str>) -> Option<Regression> {
         let run = self.example;
         let expected = self.workload.expect.and_then(|it| run.verdict(it));
@@ -144,17 +145,17 @@ impl<'a> Finding<'a> {
         self.shrunk.filter(|it| it.folder.is_some() && reproduced(it))
     }
 
-    /// That of its counterexample, or else of its example, below the campaign's.
+    /// The folder of the finding's counterexample, or else of its example run, relative to the campaign's.
     pub fn folder(&self) -> Option<&'a Path> {
         self.counterexample().map_or(&self.example.folder, |it| &it.folder).as_deref()
     }
 
-    /// The command that reproduces it.
+    /// The command that reproduces the finding.
     pub fn replay(&self) -> &'a str {
         self.counterexample().map_or(&self.example.replay, |it| &it.replay)
     }
 
-    /// The violation that this command shows.
+    /// The violation that [`Finding::replay`] shows, in a sentence.
     pub fn summary(&self) -> &str {
         self.shrunk
             .map(|it| &it.summary)
@@ -180,7 +181,7 @@ impl<'a> Finding<'a> {
 }
 
 impl CampaignEnd {
-    /// New ones first. Of those, lost writes come first, and then the most frequent.
+    /// The findings of all workloads, new ones first. Among those, lost writes come first, and then the most frequent.
     pub fn findings(&self) -> Vec<Finding<'_>> {
         let mut all: Vec<_> =
             self.start.workloads.iter().flat_map(|it| self.findings_of(it)).collect();
@@ -188,7 +189,7 @@ impl CampaignEnd {
         all
     }
 
-    /// Those with the fewest needs first.
+    /// The findings of one workload. Those that need the fewest faults come first.
     pub fn findings_of<'a>(&'a self, workload: &'a WorkloadStart) -> Vec<Finding<'a>> {
         let mut all: Vec<Finding<'_>> = Vec::new();
         for group in self.groups_of(workload) {
@@ -200,7 +201,8 @@ impl CampaignEnd {
         all
     }
 
-    /// Its findings before one [includes](Finding::includes) another. Those with the fewest needs come first.
+    /// The failures of a workload in groups, before [one includes another](Finding::includes). Groups that need the fewest
+    /// faults come first.
     pub fn groups_of<'a>(&'a self, workload: &'a WorkloadStart) -> Vec<Finding<'a>> {
         let groups = self.runs.part(&workload.name).into_iter().flat_map(|part| &part.suspicions);
         let mut groups: Vec<_> =
@@ -209,7 +211,7 @@ impl CampaignEnd {
         groups
     }
 
-    /// The runs with the same symptom and suspects.
+    /// Makes a finding of the runs that have the same symptom and the same suspected faults.
     fn group<'a>(
         &'a self,
         workload: &'a WorkloadStart,
@@ -277,7 +279,8 @@ impl CampaignEnd {
         known.any(|known| known.symptom() == id.symptom() || known.may_be(id) || id.may_be(&known))
     }
 
-    /// A finding that another run still shows is not fixed, whatever its own plan does.
+    /// The saved findings whose fixes this campaign has verified. A finding that another run still shows is not fixed, whatever
+    /// its own plan does.
     pub fn fixed(&self) -> Vec<Fixed<'_>> {
         let (mut all, open) = (Vec::<Fixed<'_>>::new(), self.findings());
         for (tried, now) in self.recurrences() {
@@ -319,7 +322,7 @@ impl CampaignEnd {
         })
     }
 
-    /// The evidence for that verdict, as sentences.
+    /// The evidence for [`CampaignEnd::fix_verdict`], as sentences.
     pub fn fix_evidence(&self) -> Option<String> {
         Some(match (&self.runs.verification, self.fix_verdict()?) {
             (Some(result), FixVerdict::NotVerified) if result.is_fixed() => {
@@ -331,7 +334,8 @@ impl CampaignEnd {
         })
     }
 
-    /// The counts of `chaos replay --verify`, unless its counterexample decided it.
+    /// The finding that a verification tests, with the counts of its trials. None if the counterexample's own run decided the
+    /// verdict.
     pub fn verified(&self) -> Option<(&SavedFinding, &Verification)> {
         Some((self.start.verifies()?, self.runs.verification.as_ref()?))
     }

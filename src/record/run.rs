@@ -29,11 +29,11 @@ use std::path::PathBuf;
 pub struct RunRecord {
     /// The workload's name.
     pub workload: String,
-    /// The [id](chaos::plan::Plan::id) of its plan.
+    /// The [id](chaos::plan::Plan::id) of the run's plan.
     pub seed: u64,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lineage: Option<Lineage>,
-    /// What it has reached, if later runs build on that.
+    /// The I/O points and assertions that the run reached, if the search derives later plans from them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub feedback: Vec<Sighting>,
     #[serde(default, skip_serializing_if = "Progress::is_empty")]
@@ -51,43 +51,43 @@ pub struct RunRecord {
     /// The operations that certainly failed, by their reason.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub refusals: BTreeMap<String, u64>,
-    /// The same for those that may have happened.
+    /// The operations whose outcome is unknown, by their reason.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub indeterminate: BTreeMap<String, u64>,
     pub faults: FaultCounts,
-    /// How many of them belong to the drill or the tour. Each of those is applied.
+    /// How many of `faults` belong to the drill or the tour that ends a run. Each of those counts as applied.
     #[serde(default)]
     pub drill_faults: u64,
     /// Whether a fault caused a failed request, a retry or a leader change. None if no fault took effect.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub noticed: Option<bool>,
-    /// The faults that its world cannot make, each with the world that can.
+    /// The faults that the run's world cannot inject, each with the world that can.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub left_out: BTreeSet<String>,
-    /// The tests of its suite that did not pass twice before the faults.
+    /// The tests of the project's suite that are not checked, because they did not pass twice before the faults.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub excluded_tests: BTreeSet<String>,
-    /// Its first fault that failed, with the error, if none was injected.
+    /// The run's first fault that failed, with the error, if no fault was injected.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub not_injected: Option<String>,
-    /// For each kind of fault before the drill.
+    /// For each kind of fault, how often it was due and injected. The drill is not counted.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub injections: BTreeMap<String, Injections>,
     #[serde(default, skip_serializing_if = "Services::is_empty")]
     pub services: Services,
-    /// How long its containers ran without faults, if it had to wait for a slow job.
+    /// How long the run's containers were observed without faults, if it had to wait for a slow job.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed: Option<Nanos>,
     /// Which roles the victims of effective faults had.
     #[serde(default, skip_serializing_if = "Coverage::is_empty")]
     pub coverage: Coverage,
-    /// The marks of the target that its nodes reached.
+    /// The [marks](chaos_node::Mark) of the target that the run's nodes reached.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub reached: BTreeSet<String>,
     /// The tests that the command of `chaos test` reported, or the commands of a template.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub tests: Vec<TestResult>,
-    /// Those that have no field of their own. [`RunRecord::diagnostics`] returns all.
+    /// The run's diagnostics that have no field of their own. [`RunRecord::diagnostics`] returns all.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub diagnostics: BTreeSet<Diagnostic>,
     /// The summaries of tests that failed after the first, by name.
@@ -102,21 +102,21 @@ pub struct RunRecord {
     /// Whether `failures` were derived without the execution, so that their ids name no anomaly or crash site.
     #[serde(skip)]
     pub has_coarse_ids: bool,
-    /// If it repeats a saved failure that its own plan no longer shows, what the neighbours of that plan did.
+    /// If the run repeats a saved failure and passes, the results of its plan under other schedules.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub verification: Option<Verification>,
-    /// The assertions of SDKs.
+    /// The results of the assertions that the programs make through an SDK.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub assertions: Vec<AssertionResult>,
     /// Messages and latency, if the system under test reports its messages.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub costs: Option<Costs>,
-    /// The lost messages that an indeterminate request explains, if there are any.
+    /// The number of lost queue messages that a request with an unknown outcome explains, if there are any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub excused_losses: Option<u64>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub weaker_promise: Option<Excused>,
-    /// Simulated runs do not count them.
+    /// How the system reacted to faults, such as by electing a leader. Simulated runs do not count reactions.
     #[serde(default, skip_serializing_if = "Reactions::is_empty")]
     pub reactions: Reactions,
     /// Why the generated steps of a valid run ended early.
@@ -168,7 +168,7 @@ impl RunRecord {
         foremost(&self.outcomes)
     }
 
-    /// Whether it has failed, and only by findings that its workload accepts.
+    /// Whether the run has failed, and only with findings that its workload accepts.
     pub fn is_accepted(&self) -> bool {
         !self.failures.is_empty()
             && self.failures.iter().all(|it| it.is_accepted || it.follows.is_some())
@@ -183,7 +183,8 @@ impl RunRecord {
             && !self.failures.iter().any(is_own)
     }
 
-    /// The run as if each further test had been the first to fail. So one that always fails hides no other.
+    /// For each test that failed after the first, a copy of the record with that test as its violation. So a test that always
+    /// fails hides no other.
     pub fn other_failures(&self) -> impl Iterator<Item = RunRecord> {
         self.also_failed.iter().map(|(test, summary)| {
             let evidence =
@@ -213,28 +214,28 @@ impl RunRecord {
     }
 }
 
-/// What the failure of a run needs, as far as trials have shown.
+/// The faults that the failure of a run needs, as far as trials have shown.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Cause {
     pub workload: String,
     pub seed: u64,
-    /// The id that the failure has in its run.
+    /// The failure's id in its original run, which names all faults that are suspected.
     pub suspected: Id,
     pub id: Id,
     pub title: Title,
-    /// The best plan for it in the campaign's mode, unless that is the run's own.
+    /// The smallest plan that shows the failure in the campaign's mode. None if that is the run's own plan.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub plan: Option<Box<Plan>>,
-    /// How often the neighbours of that plan show it.
+    /// How often that plan shows the failure under other schedules.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rate: Option<Rate>,
-    /// What must happen in its schedules after a fix.
+    /// The events that must still occur in a trial after a fix, so that its pass counts as evidence.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub witnesses: BTreeSet<Witness>,
-    /// Whether trials have not shown that it needs the faults in its id.
+    /// Whether trials have yet to show that the failure needs all faults in `id`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_provisional: bool,
-    /// Whether shrinking is done with its best plan.
+    /// Whether `plan` is already shrunk.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_shrunk: bool,
     #[serde(default, skip_serializing_if = "PassLog::is_empty")]
@@ -242,7 +243,7 @@ pub struct Cause {
 }
 
 impl Cause {
-    /// Identifies the failure that it explains.
+    /// Identifies the failure that this cause explains.
     pub fn key(&self) -> (&str, u64, &Id) {
         (&self.workload, self.seed, &self.suspected)
     }
@@ -255,7 +256,7 @@ pub struct Remark {
     pub diagnostic: Diagnostic,
 }
 
-/// A failing run that was reduced to what matters.
+/// A counterexample: the smallest case that shrinking found for a failing run.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ShrunkRun {
     /// The workload's name of the original run.
@@ -267,43 +268,43 @@ pub struct ShrunkRun {
     /// The id that the failure has in the original run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub suspected: Option<Id>,
-    /// How often it fails under other schedules, if its folder has that for `--verify`.
+    /// How often the counterexample fails under other schedules, if that was measured for `--verify`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rate: Option<Rate>,
-    /// Its own rate, if `rate` is that of the original plan.
+    /// The counterexample's own failure rate, if `rate` is that of the original plan, which `--verify` then uses.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rejected_rate: Option<Rate>,
-    /// Its `steps` as lines of YAML, if it is a script.
+    /// The counterexample's `steps` as lines of YAML, if it is a script.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub steps: Vec<String>,
-    /// Its own violation: other times and clients than those of the original run.
+    /// The counterexample's violation in a sentence, whose times and clients differ from the original run's.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub summary: String,
     /// The headline of that violation, if it has another symptom than the original run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub other_symptom: Option<String>,
-    /// What it needs of its machine, in lines.
+    /// Lines that say what the failure needs of the simulated machine, such as a certain preemption.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub cause: Vec<String>,
-    /// Whether it is a run of `chaos test`, whose size says nothing.
+    /// Whether the original is a run of `chaos test`, for which `size` has no meaning.
     #[serde(default, skip_serializing_if = "std::ops::Not::not", rename = "test")]
     pub is_test: bool,
-    /// Whether it is as large as the original run.
+    /// Whether shrinking could remove nothing.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unshrunk: bool,
     /// Whether the search stopped before it had tried every removal, so that the case may not be minimal.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unfinished: bool,
     pub size: Size,
-    /// How often the failure reproduced on real processes. If never, nothing was removed there. None if all
-    /// runs were simulated, where it always does, and if there was no time to measure it.
+    /// How often the failure reproduced on real processes. If it never did, shrinking there removed nothing. None in a
+    /// deterministic campaign, and if there was no time to measure it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replays: Option<Rate>,
     /// Whether this case was found in the simulator, while the original run was on real processes.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub simulated: bool,
-    /// Whether this case reproduced deterministically, if it was found in an exact run. The original run may have been on
-    /// real processes: then there are `replays`.
+    /// If the counterexample is an exact run, whether a second execution was identical. If the original run was on real
+    /// processes, `replays` is set too.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub exact: Option<bool>,
     /// The run's folder, relative to the campaign's, if it was saved.
@@ -313,7 +314,7 @@ pub struct ShrunkRun {
 }
 
 impl ShrunkRun {
-    /// Whether the original run was on real processes, and this case was found where it reproduces.
+    /// Whether the original run was on real processes, and the counterexample comes from a deterministic world.
     pub fn is_from_elsewhere(&self) -> bool {
         self.simulated || (self.exact.is_some() && self.replays.is_some())
     }
@@ -323,9 +324,9 @@ impl ShrunkRun {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OperationCounts {
     pub ok: u64,
-    /// Certainly did not happen.
+    /// The operations that certainly had no effect.
     pub fail: u64,
-    /// Unknown whether they happened.
+    /// The operations whose outcome is unknown.
     pub info: u64,
 }
 
@@ -337,12 +338,12 @@ impl OperationCounts {
     }
 }
 
-/// How far faults got.
+/// The numbers of faults that were attempted, that were applied, and that had an effect.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FaultCounts {
     pub attempted: u64,
     pub applied: u64,
-    /// Made an observable difference.
+    /// The faults that made an observable difference, such as a dropped message.
     pub effective: u64,
 }
 
@@ -351,7 +352,7 @@ pub struct FaultCounts {
 pub struct Injections {
     pub due: u64,
     pub injected: u64,
-    /// The commands that ran, and did not exit with 0.
+    /// The faults whose command ran, and did not exit with 0.
     #[serde(default)]
     pub failed: u64,
 }
@@ -369,17 +370,17 @@ pub type Services = BTreeMap<String, Service>;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Service {
-    /// Whether it had exited with 0 before the faults.
+    /// Whether the service had exited with 0 before the faults, as a migration does.
     #[serde(rename = "job")]
     pub is_job: bool,
-    /// None unless it is a container.
+    /// None unless the service is a container.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kind: Option<ServiceKind>,
-    /// The effective faults that had it as a victim, by kind.
+    /// The number of effective faults that hit the service, by their kind.
     pub faults: BTreeMap<String, u64>,
 }
 
-/// A workload violates a property even with one client and without faults.
+/// A failed control: the workload violates a property even with one client and without faults.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Control {
     pub workload: String,
@@ -387,7 +388,7 @@ pub struct Control {
     pub diagnosis: Diagnosis,
 }
 
-/// Effective faults by kind.
+/// The effective faults by their kind, counted by the roles of their victims.
 pub type Coverage = BTreeMap<String, VictimRoles>;
 
 /// Faults by the roles of the nodes at the time of injection.

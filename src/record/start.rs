@@ -114,7 +114,8 @@ impl CampaignStart {
         }
     }
 
-    /// The severity of a diagnostic of one workload, or of all. A warning is allowed if each of them allows it.
+    /// The severity of a diagnostic after `allow_warnings` and `--deny-warnings`. With None it concerns all workloads, and a
+    /// warning is allowed only if each allows it.
     pub fn severity(&self, diagnostic: &Diagnostic, workload: Option<&str>) -> Severity {
         let code = diagnostic.code();
         let mut concerned =
@@ -130,22 +131,22 @@ impl CampaignStart {
         }
     }
 
-    /// The place of a workload among the others.
+    /// The index of a workload in `workloads`, or their number if none has that name.
     pub fn position(&self, workload: &str) -> usize {
         let position = self.workloads.iter().position(|own| own.name == workload);
         position.unwrap_or(self.workloads.len())
     }
 }
 
-/// The [marks](chaos_node::Mark) of a target by name, with what happens there.
+/// The [marks](chaos_node::Mark) of a target by name, each with its description.
 pub type Marks = BTreeMap<String, String>;
 
 /// A workload of a campaign.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct WorkloadStart {
-    /// Unique in the campaign.
+    /// The workload's name, which is unique in the campaign.
     pub name: String,
-    /// The name of its target.
+    /// The name of the system that the workload tests.
     #[serde(default)]
     pub target: String,
     /// The sizes of the workload's clusters. Empty if they are unknown.
@@ -156,59 +157,60 @@ pub struct WorkloadStart {
     /// The property that the workload is expected to violate.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expect: Option<Property>,
-    /// The properties that it names in `checks`.
+    /// The properties that the workload names in `checks`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub requested: Vec<Property>,
     /// The names of the faults that may be injected.
     #[serde(default)]
     pub faults: BTreeSet<String>,
-    /// Whether it has no clients, so that no data is checked.
+    /// Whether the workload has no clients, so that no data is checked.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub clientless: bool,
-    /// Whether the campaign is unknown unless one of its random faults takes effect.
+    /// Whether the result is unknown unless one of the workload's random faults takes effect.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub needs_effect: bool,
-    /// Whether all its operations are those of `steps`, which say themselves what must succeed.
+    /// Whether all operations come from the workload's `steps`, which state themselves what must succeed.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_only_steps: bool,
-    /// Whether it is one test command.
+    /// Whether the workload is one test command, as with `chaos test`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub test: bool,
     /// The number of situations in the workload's sweep, which tries each fault at each node.
     #[serde(default, skip_serializing_if = "Option::is_none", with = "super::stored::sweep")]
     pub sweep: Option<u64>,
-    /// What was known about it before its first run.
+    /// The diagnostics about the workload that were known before its first run.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub diagnostics: BTreeSet<Diagnostic>,
-    /// Those that hold unless its runs have the [reactions](chaos::check::Reactions::leave) that refute them.
+    /// Diagnostics about what the workload may fail to test. Each is reported unless the
+    /// [reactions](chaos::check::Reactions::leave) of the system to faults refute it.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub possible_gaps: BTreeSet<Diagnostic>,
-    /// What it does not check, each with the key that would.
+    /// What the workload does not check, each with the key that would enable the check.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unchecked: Vec<String>,
-    /// The codes in its `allow_warnings`.
+    /// The codes of the diagnostics in the workload's `allow_warnings`.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub allowed_warnings: BTreeSet<String>,
-    /// The findings in its `accept`, with their reasons.
+    /// The findings in the workload's `accept`, with the user's reasons.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub accepted: BTreeMap<Id, String>,
 }
 
-/// What is needed to verify a fix, besides a plan.
+/// A finding with all that the verification of its fix needs, besides a plan.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct SavedFinding {
     pub id: Id,
     pub title: String,
-    /// How often the neighbours of that plan showed it.
+    /// How often the finding's plan failed under other schedules, before the fix.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub before: Option<Rate>,
-    /// What must happen in its schedules after a fix.
+    /// The events that must still occur in a trial after the fix, so that its pass counts as evidence.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub witnesses: BTreeSet<Witness>,
     /// See [`Signature::Symptom`].
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub needs_proof: bool,
-    /// For a regression, a hash of the project in which it was found.
+    /// For a regression, a hash of the project's files at the time of the failure.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sources: Option<String>,
 }
@@ -256,7 +258,7 @@ pub struct Regression {
     pub machine: Option<Box<Machine>>,
     /// The plan's fingerprint.
     pub plan: String,
-    /// The commit in which it was found, if it is known.
+    /// The commit of the project in which the failure was found, if it is known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub commit: Option<String>,
     /// The kind of the first violation.
@@ -265,10 +267,11 @@ pub struct Regression {
     pub violation: String,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub finding: Option<SavedFinding>,
-    /// The whole plan. `seed` then only identifies it.
+    /// The whole plan of the failure. If it is set, `seed` is only the regression's id.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stored: Option<StoredPlan>,
-    /// The plan of the run that `stored` was derived from, if that is a script. Half a fix may cover just the script.
+    /// If `stored` is a script, the plan of the run that it was derived from. An incomplete fix may pass the script, and still
+    /// fail this plan.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub original: Option<StoredPlan>,
 }
@@ -320,7 +323,8 @@ impl Regression {
         self.finding.as_ref().map_or_else(by_kind, SavedFinding::signature).matches(failure)
     }
 
-    /// Whether it has the measurement that this one lacks, as after an interruption. That one's id may be provisional.
+    /// Whether this regression replaces `earlier`: both are of one finding, and only this one has a failure rate. An interrupted
+    /// campaign saves a regression without a rate, and perhaps with a provisional id.
     pub fn completes(&self, earlier: &Regression) -> bool {
         let (Some(new), Some(old)) = (&self.finding, &earlier.finding) else { return false };
         (&self.workload, self.world, &self.mutant)
@@ -335,7 +339,7 @@ impl Regression {
         Regression { original: Some(StoredPlan::new(plan, self.seed)), ..self }
     }
 
-    /// With its whole plan, and an id above the seeds of campaigns.
+    /// Stores the whole plan in the regression, and gives it an id above the seeds of campaigns.
     #[must_use]
     pub fn storing(mut self, plan: Plan) -> Regression {
         const FIRST: u64 = 1_000_000_000_000;
@@ -346,7 +350,7 @@ impl Regression {
             .machine
             .as_deref()
             .map(|it| Box::new(Machine { loops: None, minimal: false, ..it.clone() }));
-        // One plan may show several findings.
+        // The id depends on the symptom too, because one plan may show several findings.
         let symptom = self.finding.as_ref().map_or("", |it| it.id.symptom());
         let seed = FIRST + chaos_node::fnv1a(format!("{}{symptom}", self.plan).as_bytes()) % FIRST;
         Regression { seed, stored: Some(StoredPlan::new(plan, seed)), ..self }
@@ -357,7 +361,7 @@ impl Regression {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Tried {
     pub regression: Regression,
-    /// Whether the seed gives a different plan now.
+    /// Whether the workload has changed so much that the saved plan cannot be repeated.
     pub changed: bool,
 }
 
@@ -366,13 +370,13 @@ pub struct Tried {
 pub struct SavedFailure {
     /// The run's folder.
     pub folder: PathBuf,
-    /// The kind of its first violation.
+    /// The kind of the run's first violation.
     pub kind: ViolationKind,
-    /// Where it ran.
+    /// The name of the world that executed the run.
     pub world: String,
-    /// The rules of its plan.
+    /// The version of the simulator's rules that the run's plan was made for.
     pub rules: u32,
-    /// A hash of its events, if its world is deterministic.
+    /// A hash of the run's events, if its world is deterministic.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trace_hash: Option<TraceHash>,
     /// How the inputs of an exact run have changed since, if it recorded them.

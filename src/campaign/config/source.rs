@@ -21,7 +21,7 @@ pub enum Source {
     Verification(Box<Plan>, Box<Surroundings>),
 }
 
-/// Those of the workload, and those that the search adds to the defaults.
+/// The names of the faults that a search may inject: the workload's own, and those that the search adds to the defaults.
 fn fault_names(workload: &Workload, options: &CampaignOptions) -> BTreeSet<String> {
     let mut names = workload.fault_names();
     if workload.is_external && !options.random {

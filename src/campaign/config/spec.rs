@@ -20,7 +20,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::time::SystemTime;
 
-/// The new runs that a regression adds to its campaign if it passes.
+/// The number of new runs that a regression adds to its campaign if its own plan passes.
 const REGRESSION_SEEDS: u64 = 3;
 
 pub struct Spec {
@@ -30,9 +30,9 @@ pub struct Spec {
     pub files: Vec<PathBuf>,
     pub start: CampaignStart,
     pub order: Order,
-    /// By workload, how many of its first exact runs share a boot, if that was measured.
+    /// By the index of a workload, how many of its first exact runs share one boot. Empty unless boot times were measured.
     pub sharers: BTreeMap<usize, u64>,
-    /// The programs under test were built before this time.
+    /// When the campaign began. The programs under test were built before this time.
     pub began: SystemTime,
 }
 
@@ -45,7 +45,7 @@ impl Spec {
         let first = match self.options.seed {
             _ if !self.source.systems()[workload].has_containers() => None,
             Some(_) => Some(self.plan(Turn { workload, number: 0 })),
-            // A replay repeats its plan as it is.
+            // A replay repeats its plan unchanged, so only the new runs of a verification watch their containers.
             None => self.source.new_runs().map(|_| self.plan(Turn { workload, number: 1 })),
         };
         let start = &self.start.workloads[workload];
@@ -156,7 +156,7 @@ impl Spec {
             Source::Replay(plan) | Source::Verification(plan, _) => match self.source.searched() {
                 [workload] if turn.number > 0 => {
                     let id = self.start.seed.wrapping_add(turn.number);
-                    // No file gives this plan, so it has to be stored.
+                    // No workload file and seed give this plan again. A lineage makes the campaign store it.
                     let lineage =
                         Some(Lineage { id, strategy: "new run".to_owned(), parent: None });
                     self.assign_boot(draw::plan(workload, id).with_lineage(lineage), turn)
@@ -166,8 +166,9 @@ impl Spec {
         }
     }
 
-    /// Every shard measures the boot of the campaign's first seed, so all decide alike. A protocol that chaos hosts boots
-    /// at once, and all runs of a test share one boot anyway.
+    /// Measures how costly each workload's boot is, to decide how many exact runs share one. Every shard measures the campaign's
+    /// first seed, so all decide alike. Hosted Rust protocols boot at once, and all runs of a test share one boot, so those two
+    /// are not measured.
     pub fn measure_boots(&mut self, world: &dyn World, interrupt: &Interrupt) {
         if !self.options.world.exact || self.order.runs == Some(1) {
             return;

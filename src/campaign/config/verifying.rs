@@ -33,14 +33,14 @@ use std::sync::Arc;
 /// What `chaos replay --verify` finds in the campaign around a counterexample.
 pub struct Surroundings {
     pub finding: SavedFinding,
-    /// The other plans that have shown the failure, and its run with larger amounts.
+    /// The other plans that have shown the failure, and a variant of the original run with more operations and data.
     pub originals: Vec<Plan>,
     pub search: Option<NewRuns>,
-    /// What passed before an interruption.
+    /// The trials that passed before the verification was interrupted.
     pub earlier: Verification,
     /// What the workload file accepts now, except for the finding itself.
     pub accepted: BTreeMap<Id, String>,
-    /// Says what it does not take from the present workload.
+    /// A diagnostic that names the changes of the workload file that the verification ignores.
     pub remark: Option<Diagnostic>,
     pub points: Option<Arc<dyn KnownPoints>>,
     /// See [`Changes::objection`].
@@ -58,7 +58,7 @@ struct Merged {
 }
 
 impl Merged {
-    /// None if the folder is not in a campaign.
+    /// Reads the workload of the campaign that contains a counterexample's folder. None if no campaign contains it.
     fn around(folder: &Path, plan: &Plan, targets: &Targets) -> Result<Option<Merged>, Failure> {
         let folder = folder.canonicalize().unwrap_or_default();
         let campaigns = folder.ancestors().filter(|above| is_campaign(above));
@@ -86,7 +86,7 @@ impl Merged {
         Ok(Some(merged))
     }
 
-    /// Returns the other keys that differ.
+    /// Takes `target` and `accept` from the present workload file. Returns the other keys that differ from the stored ones.
     fn update(
         &mut self,
         mut present: WorkloadText,
@@ -153,9 +153,10 @@ pub struct NewRuns {
     pub workload: Workload,
     /// The campaign's description, with only this workload.
     pub saved: SavedOptions,
-    /// The number of runs without `-n`.
+    /// The number of new runs if the command line has no `-n`.
     pub default_count: u64,
-    /// Whether the failure was found in a listed situation, or needs long values or many operations. Otherwise those do not bear on it.
+    /// Whether the new runs include the search's list of situations. They do if the failure was found in one, or needs long
+    /// values or many operations.
     pub needs_list: bool,
 }
 
@@ -170,7 +171,8 @@ fn needs_list(counterexample: &Plan, originals: &[Plan]) -> bool {
 }
 
 impl Surroundings {
-    /// `plan` is the one that was measured, with the programs and images that are tested now.
+    /// Reads the campaign around a counterexample. `plan` is the plan whose failure rate was measured, with the programs and
+    /// images that are tested now.
     pub fn of(
         (finding, changes): (&SavedFinding, &Changes),
         plan: &Plan,
@@ -288,7 +290,8 @@ fn description(folder: &Path, workload: &str) -> Result<Option<SavedOptions>, Fa
     Ok(own.map(|own| SavedOptions { workloads: vec![own], ..saved }))
 }
 
-/// A failure that needs none keeps all, because faults widen races.
+/// Removes the faults that a finding does not need from the workload. If it needs none, all stay, because faults make races more
+/// likely.
 fn keep_needed_faults(workload: &mut Workload, finding: &Id) {
     // A restart may have come from a power cut, if `kill` does not hit that node.
     let kills_any = !workload.target.has_roles()

@@ -17,7 +17,8 @@ use std::collections::BTreeSet;
 pub(super) const MAX_FINDINGS: usize = 12;
 
 impl Examiner<'_> {
-    /// One for each property that the server of a workload has violated.
+    /// Runs a control with one client and no faults for each property that a workload has violated. If the control fails too,
+    /// the workload probably describes the server wrongly.
     pub fn run_controls(&self, results: &mut Results) {
         let (start, controls) = (&self.spec.start, results.so_far().controls.iter());
         let mut seen: BTreeSet<_> =
@@ -45,7 +46,8 @@ impl Examiner<'_> {
         }
     }
 
-    /// The failures with the fewest suspects come first, because their causes explain many others.
+    /// Finds out which faults each finding needs. Failures with the fewest suspected faults come first, because their causes
+    /// explain many others.
     pub fn find_causes(&self, results: &mut Results) {
         for workload in &self.spec.start.workloads {
             for _ in 0..MAX_FINDINGS {
@@ -63,7 +65,8 @@ impl Examiner<'_> {
         }
     }
 
-    /// A failure that counts for a finding, but had further faults, is repeated with only those.
+    /// Looks for a second bug behind a known finding. A failure that was attributed to the finding, but had further faults, is
+    /// repeated with only those faults.
     fn find_hidden_causes(&self, workload: &WorkloadStart, results: &mut Results) {
         for _ in 0..MAX_FINDINGS {
             let (Some((mut subject, kept)), false) =
@@ -90,7 +93,7 @@ impl Examiner<'_> {
     }
 
     fn find_cause(&self, subject: &mut Subject, run: Case, results: &mut Results) {
-        // The trials of a counterexample take a fraction of the time.
+        // The run is shrunk first, because trials of a small counterexample are much faster.
         let small = self.shrink_early(subject, &run, results);
         results.emit(&CampaignEvent::Examining(Box::new(subject.run.clone())));
         let start = small.clone().unwrap_or(run);
@@ -108,7 +111,8 @@ impl Examiner<'_> {
         }
     }
 
-    /// A smaller case with the failure of an exact run, unless an accepted finding could explain it there.
+    /// Shrinks a failed exact run before its faults are examined. None if the smaller case needs other faults, or if an accepted
+    /// finding could explain it.
     fn shrink_early(
         &self,
         subject: &mut Subject,
@@ -128,7 +132,8 @@ impl Examiner<'_> {
         subject.cause.is_shrunk.then_some(case)
     }
 
-    /// Measures the findings that were not shrunk in this mode, for their regressions.
+    /// Measures the failure rate of each new finding that has none in the campaign's mode. Its regression needs the rate to
+    /// verify a fix.
     pub fn measure_findings(&self, results: &mut Results) {
         let mut findings = results.so_far().findings();
         findings.retain(|finding| {
@@ -145,7 +150,8 @@ impl Examiner<'_> {
     }
 }
 
-/// A failure that was not examined because a finding covers it, and its suspects that no such finding needs.
+/// The next failure that was attributed to a known finding without trials, with those of its suspected faults that no such
+/// finding needs.
 fn next_guess(results: &Results, workload: &WorkloadStart) -> Option<(Subject, Needs)> {
     let mut groups = results.so_far().groups_of(workload);
     groups.retain(|group| group.state == State::New);
@@ -155,7 +161,7 @@ fn next_guess(results: &Results, workload: &WorkloadStart) -> Option<(Subject, N
     open.find_map(|group| Some((Subject::of(group), unexplained(&group.id, &known)?)))
 }
 
-/// Whether each finding of a property has a script that passes without its faults, which was its control.
+/// Whether each finding of a property has a script that passes without its faults. Such a finding needs no further control.
 fn needs_faults(results: &Results, workload: &str, property: Property) -> bool {
     let mut findings = results.so_far().findings();
     findings.retain(|finding| {

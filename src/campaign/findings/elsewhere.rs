@@ -1,8 +1,8 @@
-//! Failures on real processes, in a world where they come back.
+//! Reproduces a failure of real processes in a deterministic world, where it can be shrunk.
 //!
-//! On real processes the kernel decides in which order messages arrive. A failure that needs a rare order does not
-//! come back there, and any other takes many runs in real time to become small. The simulator tries thousands of
-//! orders in seconds, and exact runs do it for programs that it cannot run. What they find comes back with its seed.
+//! On real processes the kernel decides in which order messages arrive. A failure that needs a rare order does not reproduce
+//! there, and any other takes many slow runs to shrink. The simulator tries thousands of orders in seconds, and exact runs do
+//! the same for programs that the simulator cannot run. A failure that either finds reproduces from its seed.
 
 use super::examiner::TIME_LIMIT;
 use crate::campaign::config::options::WorldOptions;
@@ -17,14 +17,14 @@ use std::time::Duration;
 /// How long to look for a seed that fails: in the simulator, and in exact runs.
 const SEARCH: [Duration; 2] = [Duration::from_secs(6), Duration::from_secs(30)];
 
-/// A failure that was found again, and made smaller.
+/// A failure that was reproduced and shrunk in a deterministic world, with that world.
 pub struct Again<'t> {
     pub world: Box<dyn World + 't>,
     pub options: WorldOptions,
     pub shrunk: Shrunk,
 }
 
-/// The same failure in the simulator, else in exact runs. None if neither can run the target on this machine, or
+/// Looks for the same failure in the simulator, and else in exact runs. None if neither can run the target on this machine, or
 /// shows the failure in time.
 pub fn again<'t>(
     plan: &Plan,

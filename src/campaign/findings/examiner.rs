@@ -21,25 +21,27 @@ use chaos::world::World;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// For one experiment in real time, or with `--budget`.
+/// The time limit of one experiment, in real time or with `--budget`.
 pub(super) const TIME_LIMIT: Duration = Duration::from_secs(300);
-/// A short budget lowers that limit, but still leaves time for a counterexample.
+/// A short `--budget` lowers [`TIME_LIMIT`], but not below this, which leaves time to shrink a counterexample.
 const SHORTEST_LIMIT: Duration = Duration::from_secs(60);
 
 #[derive(Clone, Copy)]
 pub struct Examiner<'a> {
     pub spec: &'a Spec,
-    /// Those of the campaign, unless a failure was found again in another mode.
+    /// The world that executes the trials, and its options. They are the campaign's, unless the failure was reproduced in
+    /// another mode.
     pub world: &'a dyn World,
     pub options: &'a WorldOptions,
     pub targets: &'a Targets,
     pub interrupt: &'a Interrupt,
-    /// What the campaign had begun before it was resumed.
+    /// The findings that were being shrunk or measured when the campaign was interrupted.
     pub resumed: &'a [Interrupted],
 }
 
 impl Examiner<'_> {
-    /// None in a deterministic campaign that counts its runs, whose results must not depend on the load.
+    /// The time limit of one experiment. A deterministic campaign without `--budget` has none, so that its results do not depend
+    /// on the machine's load.
     pub(super) fn time_limit(&self) -> Option<Duration> {
         let options = &self.spec.options;
         match options.budget {
@@ -73,7 +75,7 @@ impl Examiner<'_> {
     pub(super) fn plan_for(&self, subject: &Subject) -> Option<Plan> {
         let mut plan =
             subject.cause.plan.as_deref().cloned().or_else(|| self.spec.plan_of(&subject.run))?;
-        // In a trial another test may fail before it.
+        // The plan focuses on the failed test, because in a trial another test may fail before it.
         if plan.target.is_test() {
             plan.load.focus = subject.failure.kind.flaw().map(str::to_owned);
         }
@@ -139,7 +141,7 @@ impl Examiner<'_> {
         results.emit(&CampaignEvent::Measuring(Box::new(subject.run.clone())));
         let function = |lab| measure(lab, plan, original, subject.signature.clone());
         let measured = self.conclude(Step::Measurement, &subject.run, results, function);
-        // `--resume` measures it again, and replaces only a regression that has no rate.
+        // An interrupted measurement yields no rate: `--resume` measures again, and replaces only a regression that has none.
         Measurement { rate: if self.interrupt.is_set() { None } else { measured.rate }, ..measured }
     }
 }

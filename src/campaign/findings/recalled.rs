@@ -10,7 +10,7 @@ use chaos::diagnostic::{Diagnostic, Step};
 
 /// A finding whose shrinking or measurement was interrupted.
 pub struct Interrupted {
-    /// Its plan is the smallest one so far.
+    /// The finding's cause, whose plan is the smallest that was found before the interruption.
     pub cause: Cause,
     pub needs_shrinking: bool,
     pub is_minimal: bool,
@@ -47,7 +47,7 @@ pub fn recall(journal: Journal, spec: &Spec, results: &mut Results) -> Vec<Inter
             interrupted.push(Interrupted { cause: cause.clone(), needs_shrinking, is_minimal });
         }
     }
-    // After the end, new trials would test the present program, which may have been fixed since.
+    // A campaign that has ended keeps its causes. New trials would test the present program, which may have been fixed since.
     for cause in &causes {
         let is_final = ended && !is_unfinished(&cause.workload, cause.seed, Step::Needs);
         if is_final || finished.contains(&cause.key()) {

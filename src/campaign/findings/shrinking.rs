@@ -30,7 +30,7 @@ use std::io;
 use std::sync::Mutex;
 
 impl Examiner<'_> {
-    /// Shrinking may show that two findings are one, so the list is read again after each.
+    /// Shrinks one run of each finding. That may show that two findings are one, so the findings are listed again after each.
     pub fn shrink_findings(&self, results: &mut Results) {
         // One example is enough for a violation that is expected.
         let key = |finding: &Finding<'_>| match finding.state {
@@ -44,7 +44,7 @@ impl Examiner<'_> {
             done.extend(findings.iter().filter(|finding| finding.shrunk.is_some()).map(key));
             let next = findings.iter().find(|finding| done.insert(key(finding)));
             match next.map(Subject::of) {
-                // An interrupted search still saves its result.
+                // After Ctrl-C, a finding that is already shrunk is still saved.
                 Some(subject) if !self.interrupt.is_set() || subject.cause.is_shrunk => {
                     self.shrink(subject, results);
                 }
@@ -183,7 +183,8 @@ impl Examiner<'_> {
         results.shrunk(shrunk, unsaved);
     }
 
-    /// Saves the smaller case of a run.
+    /// Checks the result of shrinking, and saves it in the folder of the original run. Returns its record and any error of
+    /// saving.
     fn smaller(
         &self,
         subject: &mut Subject,
@@ -227,7 +228,8 @@ impl Examiner<'_> {
             shrunk.other_symptom =
                 (!subject.signature.matches(failure)).then(|| failure.title.headline.clone());
             subject.learn(failure, &accepted);
-            // A report shows only the foremost violation.
+            // The counterexample's report gets the finding's title only if it shows that violation, and it shows only the
+            // foremost.
             let shown = foremost(&case.outcomes).map(|violation| violation.property);
             if shrunk.other_symptom.is_none() && failure.property() == shown {
                 title = Some(subject.cause.title.to_string());
@@ -270,7 +272,7 @@ fn folder_name(subject: &Subject) -> String {
     format!("{SHRUNK}-{:08x}", fnv1a(subject.failure.id.symptom().as_bytes()) as u32)
 }
 
-/// Without a plan, shrinking begins.
+/// Reports the smallest plan so far, or with None that shrinking begins.
 fn announce(subject: &Subject, smallest: Option<&Plan>, results: &mut Results) {
     let run = Box::new(subject.run.clone());
     results.emit(&CampaignEvent::Shrinking { run, size: smallest.map(Size::of) });

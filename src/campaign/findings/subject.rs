@@ -6,7 +6,7 @@ use chaos::finding::{Failure, Id, Signature};
 use chaos::shrink::PassLog;
 use std::collections::BTreeSet;
 
-/// A finding that is being worked on.
+/// A finding while it is examined, with the run that serves as its example.
 pub struct Subject {
     pub run: RunRecord,
     pub failure: Failure,
@@ -37,7 +37,7 @@ impl Subject {
         Subject { run, failure, signature, cause }
     }
 
-    /// What a verification needs to know about it.
+    /// The finding as it is saved for `chaos replay --verify`.
     pub fn saved(&self, measured: &Measurement) -> SavedFinding {
         SavedFinding {
             id: self.cause.id.clone(),
@@ -54,7 +54,8 @@ impl Subject {
             (Some(Box::new(plan)), rate, witnesses);
     }
 
-    /// Takes the needs and the title from a smaller case. What the run has proven stays, and so does that it is new.
+    /// Updates the finding's id and title from the failure of a smaller case, which may need fewer faults. The anomaly that the
+    /// original run proved is kept, and a new finding never takes the id of an accepted one.
     pub fn learn(&mut self, failure: &Failure, accepted: &BTreeSet<Id>) {
         let (mut id, mut title) = (failure.id.clone(), failure.title.clone());
         if (id.is_ambiguous() && !self.cause.id.is_ambiguous())

@@ -38,8 +38,8 @@ use std::time::{Duration, Instant};
 /// How long after `--budget` stalled runs may still be repeated.
 const REPETITION_TIME: Duration = Duration::from_secs(60);
 
-/// Executes the campaign's runs in its order. `recalled` are the finished runs that later plans depend on, and no run
-/// starts after `budget`. Exact failures are added to `known`.
+/// Executes the campaign's runs in order. `recalled` are the runs of a resumed campaign that later plans depend on. No run
+/// starts after `budget`. The executions of failed exact runs are added to `known`.
 pub(super) fn execute(
     spec: &Spec,
     trials: Trials<'_>,
@@ -170,11 +170,11 @@ impl State<'_> {
     }
 }
 
-/// A run before it is saved.
+/// A run that is checked and examined, but not yet saved.
 struct Checked {
     examined: Examined,
     progress: search::Progress,
-    /// These two are of its own execution.
+    /// `coverage` and `opened` describe the run's first execution, even if a repetition has replaced that in `examined`.
     coverage: Coverage,
     opened: Option<OpenedFiles>,
 }
@@ -193,7 +193,7 @@ impl RunSource<Checked> for Runs<'_> {
         drop(state);
         let plan = self.trials.world.complete(proposed.unwrap_or_else(|| self.spec.plan(turn)));
         if !self.trials.world.kind().is_quick() {
-            // Simulated runs are over before anyone could read of their start.
+            // The start of a simulated run is not reported, because the run takes only milliseconds.
             let (workload, seed) = (plan.id.workload.clone(), plan.run_id());
             let State { planner, results, .. } = &mut *self.state();
             if let Some(runs) = planner.estimate() {
@@ -241,7 +241,8 @@ impl RunSource<Checked> for Runs<'_> {
         let is_new_run =
             self.spec.source.is_verification() && case.plan.run_id() != self.spec.start.seed;
         let (later_claim, shared) = (claim.take_if(|_| is_new_run), Arc::clone(context));
-        // The other experiments have few trials, and the run has no verdict without them.
+        // Only the trials that verify a fix stop at `--budget`. Other experiments are short, and the run has no verdict without
+        // them.
         let mut deadline = None;
         if let (Some(title), Some(claim)) = (title, &claim)
             && claim.survives(&case)
@@ -266,7 +267,8 @@ impl RunSource<Checked> for Runs<'_> {
         }
         let function = async move |lab: Lab| {
             lab.begin(&case, skipped_probes.unwrap_or_default());
-            // This comes first, so that a crash in it fails the run.
+            // The largest value that the system accepts is measured before the verdict, so that a crash in that trial fails the
+            // run.
             let value_size = match value_trial {
                 Some(trial) => values::max_size(lab.clone(), trial).await,
                 None => None,
@@ -323,13 +325,14 @@ impl<'a> Runs<'a> {
         });
     }
 
-    /// Saves a run and reports it.
+    /// Saves a run whose experiment has concluded, and passes its record to the reports and to the search.
     fn finish(&self, Conclusion { value: mut checked, trials, .. }: Conclusion<Checked>) {
         let Examined { case, diagnostics, verification } = checked.examined;
         let is_counterexample =
             self.spec.source.is_verification() && case.plan.run_id() == self.spec.start.seed;
-        // Checks and trials that were cancelled have decided nothing, and `--resume` executes the run again. But in real
-        // time a failure may never occur again, and a run that waited for its repetition is complete.
+        // A stopped campaign drops this run, because its checks and trials may have been cancelled; `--resume` executes it
+        // again. Two kinds of run are saved anyway: a new failure in real time, which may never recur, and a stalled run that
+        // lacks only its repetition.
         let is_unique = !self.trials.world.kind().is_deterministic()
             && case.is_new(&self.context(&case.plan).accepted);
         if self.is_stopped() && !is_unique && !is_only_stalled(&case, self.trials.world.kind()) {
@@ -377,7 +380,7 @@ impl<'a> Runs<'a> {
         let turn = self.spec.start.turn(&plan.id.workload, plan.run_id());
         let is_parent = status == Status::Valid && self.state().planner.observes(turn);
         let feedback = if is_parent { feedback(plan, &execution) } else { Vec::new() };
-        // In a guest, that time is virtual.
+        // The CPU time of nodes in an exact run is virtual, so it is left out of the campaign's total.
         let node_cpu = if is_exact { Nanos::ZERO } else { execution.node_cpu };
         let run = RunRecord {
             logged_error,
@@ -397,8 +400,8 @@ impl<'a> Runs<'a> {
         }
     }
 
-    /// The execution as it is saved. A second one verifies the first failure of each kind, which reports show, and all runs
-    /// with `--keep`.
+    /// Completes an execution for saving, such as with its messages. A second execution checks determinism for the first failure
+    /// of each kind, which reports show, and for all runs with `--keep`.
     fn recorded(
         &self,
         plan: &Plan,

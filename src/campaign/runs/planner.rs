@@ -15,11 +15,11 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 pub struct Planner<'a> {
     spec: &'a Spec,
-    /// Also those that are done.
+    /// All runs of the campaign in their order, including those that finished before it was resumed.
     turns: Box<dyn Iterator<Item = Turn> + Send>,
-    /// By workload. The others have the plans of their seeds.
+    /// The search of each workload, by its index. A workload without a search samples each plan from its seed.
     searches: BTreeMap<usize, Search>,
-    /// The runs that are done, if they have any progress.
+    /// The records of the runs that finished before the campaign was resumed, if the search needs their results.
     recalled: BTreeMap<Turn, RunRecord>,
     waiting: VecDeque<Turn>,
     most_waiting: usize,
@@ -51,7 +51,7 @@ impl<'a> Planner<'a> {
         }
     }
 
-    /// The next run, with its plan unless that is [`Spec::plan`].
+    /// The next run to execute, with the plan that the search proposes. Without a proposal the run gets [`Spec::plan`].
     pub fn next(&mut self) -> Option<(Turn, Option<Plan>)> {
         loop {
             let turn = self.next_ready()?;
@@ -71,7 +71,7 @@ impl<'a> Planner<'a> {
         }
     }
 
-    /// Whether `-n auto` ends before this run.
+    /// Whether a campaign with `-n auto` has tried everything for this workload, so that this run is not needed.
     fn is_over(&mut self, turn: Turn) -> bool {
         let Some(search) = self.searches.get(&turn.workload) else { return false };
         if !self.spec.options.is_auto() || self.is_saved(turn) {
@@ -86,7 +86,7 @@ impl<'a> Planner<'a> {
         self.spec.options.is_auto().then(|| self.estimates.values().sum())
     }
 
-    /// The trial that follows this run, if later runs need to know how long values may be.
+    /// The plan of a trial that measures the largest value that the system accepts, if the search needs that after this run.
     pub fn value_trial(&self, run: &Plan) -> Option<Plan> {
         let turn = self.spec.start.turn(&run.id.workload, run.run_id());
         if self.is_short()
@@ -102,7 +102,7 @@ impl<'a> Planner<'a> {
     pub fn task(&self, run: &Plan) -> Option<(Progress, Vec<Probe>)> {
         let turn = self.spec.start.turn(&run.id.workload, run.run_id());
         let (progress, mut skipped) = self.searches.get(&turn.workload)?.task(self.slot(turn))?;
-        // It can only warn, so the first faults go before it.
+        // The probe of throughput can only yield a warning, so the first runs skip it and spend their time on faults.
         if turn.number < search::MIN_RUNS.min(self.spec.order.runs.unwrap_or(u64::MAX) / 2) {
             skipped.push(Probe::Throughput);
         }
@@ -157,13 +157,13 @@ impl<'a> Planner<'a> {
 
     fn propose(&mut self, turn: Turn) -> Option<Plan> {
         let (slot, is_saved) = (self.slot(turn), self.is_saved(turn));
-        // The first run measures the system, whichever plan it has.
+        // A saved failure keeps its own plan. The search sees it only if it is the first run, which measures the system.
         if is_saved && slot.index > 0 {
             return None;
         }
         let search = self.searches.get_mut(&turn.workload)?;
         let mut plan = search.propose(slot)?;
-        // A child has the boot and the machine of its parent.
+        // A plan that the search derived from an earlier run already has that run's boot and machine.
         if plan.exact.boot.is_none() {
             plan = self.spec.assign_boot(plan, turn);
             if let Some(boot) = &mut plan.exact.boot {

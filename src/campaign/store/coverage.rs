@@ -12,7 +12,7 @@ use chaos_node::{Nanos, NodeId, Target};
 use chaos_property::{Execution, FaultRecord, Timeline};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The marks of the targets that have any.
+/// The marks that each of these targets declares. A mark names a place in a protocol that runs should reach.
 pub fn marks(plans: &[&TargetPlan], targets: &Targets) -> BTreeMap<String, Marks> {
     let of = |plan: &&TargetPlan| {
         let marks = targets.find(&plan.name)?.hosted().map(Target::marks)?;
@@ -22,13 +22,13 @@ pub fn marks(plans: &[&TargetPlan], targets: &Targets) -> BTreeMap<String, Marks
     plans.iter().filter_map(of).filter(|(_, marks)| !marks.is_empty()).collect()
 }
 
-/// The marks that a run reached. A node that is a process may print others, which do not count.
+/// The declared marks that a run reached. A node that is a process may print other names, which are ignored.
 pub fn reached(execution: &Execution, known: Option<&Marks>) -> BTreeSet<String> {
     let is_known = |mark: &&String| known.is_some_and(|known| known.contains_key(*mark));
     execution.reached.iter().filter(is_known).cloned().collect()
 }
 
-/// Counts the faults of a run.
+/// Counts the effective faults of a run, by their kind and by whether they hit a leader.
 pub fn coverage(execution: &Execution, timeline: &Timeline<'_>) -> Coverage {
     let mut coverage = Coverage::new();
     for fault in &execution.faults {

@@ -30,23 +30,23 @@ pub fn create(out: &Path, name: &str) -> Result<PathBuf, Failure> {
     }
 }
 
-/// Whether a path leads into the folder that it is relative to. It may have been manipulated.
+/// Whether a relative path stays inside its base folder. Paths come from stored files, which may have been manipulated.
 pub fn inside(path: &Path) -> bool {
     path.components().all(|part| matches!(part, Component::Normal(_)))
 }
 
-/// So many valid runs are saved because of an error in their logs. Some servers log one in every run.
+/// The maximum number of valid runs that are saved because of an error in their logs. Some servers log one in every run.
 const WITH_LOGGED_ERRORS: usize = 100;
 
 /// Decides which runs are saved, and where.
 pub struct RunFolders {
     /// Whether valid runs are saved too.
     keep: bool,
-    /// Whether there are several workloads, which share their seeds.
+    /// Whether the campaign has several workloads. They share their seeds, so each gets a subfolder.
     several: bool,
-    /// How often each folder was chosen: a replay repeats one seed.
+    /// How often each folder name was chosen. A replay repeats one seed, so its later runs get a suffix.
     chosen: BTreeMap<PathBuf, u64>,
-    /// The number of valid runs with an error in their logs.
+    /// The number of valid runs that were saved only because of an error in their logs.
     logged_errors: usize,
 }
 
@@ -82,7 +82,7 @@ pub fn plan_file(workload: &str, id: u64) -> PathBuf {
     Path::new("plans").join(format!("{}-{id}.json", file_name(workload)))
 }
 
-/// That file of a run, if the campaign in this folder has it.
+/// The [`plan_file`] of a run without a folder, if the campaign has that file.
 pub fn stored_plan(run: &RunRecord, campaign: &Path) -> Option<PathBuf> {
     let file = plan_file(&run.workload, run.seed);
     (run.folder.is_none() && campaign.join(&file).is_file()).then_some(file)

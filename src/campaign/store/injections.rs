@@ -6,7 +6,7 @@ use chaos::faults::{refusal, was_injected};
 use chaos_property::FaultRecord;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The faults that the world cannot make.
+/// The descriptions of the faults that this world cannot inject.
 pub fn left_out(faults: &[FaultRecord]) -> BTreeSet<String> {
     let missed = faults.iter().filter(|fault| is_left_out(fault));
     missed.map(|fault| fault.what.clone()).collect()
@@ -18,7 +18,7 @@ pub fn not_injected(faults: &[FaultRecord]) -> Option<String> {
     failed.filter(|_| !faults.iter().any(was_injected)).map(|fault| fault.what.clone())
 }
 
-/// By the kind of fault.
+/// Counts for each kind of fault how often it was due, was injected, and failed.
 pub fn injections(faults: &[FaultRecord]) -> BTreeMap<String, Injections> {
     let mut kinds = BTreeMap::<String, Injections>::new();
     for fault in faults.iter().filter(|fault| !is_left_out(fault)) {

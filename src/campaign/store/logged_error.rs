@@ -10,7 +10,7 @@ use chaos_node::{NodeId, Observation};
 use chaos_property::Execution;
 use std::borrow::Cow;
 
-/// Characters of an error.
+/// The maximum number of characters that are reported of an error.
 const MOST: usize = 200;
 
 /// The first error that the workload does not allow: `n2 printed: KeyError: 'x'`.
@@ -28,7 +28,8 @@ pub fn logged_error(plan: &Plan, execution: &Execution) -> Option<String> {
     exit(plan, execution).or(printed)
 }
 
-/// The first node's log also has the output of the project's suite, which may fail during faults.
+/// Removes the output of the project's test suite from a log. The first node's log includes it, and the suite may fail during
+/// faults.
 fn without_suite<'a>(plan: &Plan, log: &'a str) -> Cow<'a, str> {
     let Some(suite) = plan.load.template.as_ref().and_then(|it| it.of_kind(CommandKind::Suite))
     else {
@@ -38,7 +39,7 @@ fn without_suite<'a>(plan: &Plan, log: &'a str) -> Cow<'a, str> {
     log.split_inclusive('\n').filter(|line| !line.starts_with(&prefix)).collect()
 }
 
-/// The first container that exited after the boot, with an excuse.
+/// Describes the first container that exited after the boot without counting as a crash.
 fn exit(plan: &Plan, execution: &Execution) -> Option<String> {
     let ready = execution.phases.ready.filter(|_| plan.target.has_containers())?;
     let mut later = execution.trace.iter().filter(|traced| traced.time >= ready);

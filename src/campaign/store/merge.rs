@@ -109,7 +109,7 @@ pub fn merge(args: &MergeOptions) -> Result<Finished, Failure> {
     Ok(Finished { end, unsaved })
 }
 
-/// The remarks of all shards, with one account of the search for each workload.
+/// The remarks of all shards. Those that say how far a workload's search got are summed into one.
 fn united(remarks: impl Iterator<Item = Remark>) -> BTreeSet<Remark> {
     let mut all = Vec::<Remark>::new();
     for remark in remarks {
@@ -122,7 +122,7 @@ fn united(remarks: impl Iterator<Item = Remark>) -> BTreeSet<Remark> {
     all.into_iter().collect()
 }
 
-/// None unless both count situations, or both name amounts.
+/// The sum of two diagnostics about a search. None unless both count situations, or both state the amounts that were tried.
 fn sum(one: &Diagnostic, other: &Diagnostic) -> Option<Diagnostic> {
     use Diagnostic::{AmountsTried, SituationsLeft, SituationsTried};
     if let (
@@ -180,11 +180,11 @@ fn parts(args: &MergeOptions) -> Result<Vec<Part>, Failure> {
     Ok(parts)
 }
 
-/// Whether workloads, seed, world and number of shards are the same.
+/// Whether a shard belongs to the same campaign as the first: its workloads, seed, world and number of shards are equal.
 fn same(first: &Part, journal: &Journal, saved: &SavedOptions) -> bool {
     let (one, other) = (&first.saved.options, &saved.options);
     let of = |options: &CampaignOptions| options.shard.map(Shard::of);
-    // Shards may start on different days.
+    // The first date of the guests' clocks is not compared, because shards may start on different days.
     let machine =
         |it: &CampaignOptions| MachineOptions { dates_from: None, ..it.world.machine.clone() };
     first.saved.workloads == saved.workloads
@@ -214,7 +214,7 @@ fn campaigns(folder: &Path, depth: usize) -> io::Result<Vec<PathBuf>> {
     Ok(found.collect::<io::Result<Vec<_>>>()?.concat())
 }
 
-/// Describes missing shards.
+/// A sentence that names the missing shards, if there are any. Fails if a shard occurs twice.
 fn missing(parts: &[Part]) -> Result<Option<String>, Failure> {
     let shard = |part: &Part| part.saved.options.shard.unwrap_or(Shard::WHOLE);
     let mut known: BTreeMap<Shard, &Part> = BTreeMap::new();
@@ -233,7 +233,7 @@ fn missing(parts: &[Part]) -> Result<Option<String>, Failure> {
         .then(|| format!("{count} of {all} shards are missing: {}{more}", some.join(", "))))
 }
 
-/// The run of a shard as a run of the whole campaign. Copies its folder or its plan.
+/// Makes the run of a shard a run of the merged campaign: copies its folder or its plan, and updates its replay command.
 fn adopted(mut run: RunRecord, part: &Part, out: &Path) -> Result<RunRecord, Failure> {
     if let Some(folder) = run.folder.as_deref().filter(|folder| folders::inside(folder)) {
         let (from, to) = (part.folder.join(folder), out.join(folder));

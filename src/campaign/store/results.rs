@@ -1,4 +1,4 @@
-//! The results of a campaign so far. Every report hears of them through events.
+//! The results of a campaign so far. Each change is passed to all reports as an event.
 
 use crate::output::print_error;
 use crate::record::{
@@ -20,19 +20,19 @@ use std::time::Instant;
 /// A campaign that is over.
 pub struct Finished {
     pub end: CampaignEnd,
-    /// Why results could not be written. The records in `end` are complete all the same.
+    /// The errors of writing results. The records in `end` are complete despite them.
     pub unsaved: Vec<io::Error>,
 }
 
 pub struct Results {
-    /// So far. Its `tester_cpu` is that of other machines, until the campaign finishes.
+    /// The results so far. Until the campaign finishes, `end.tester_cpu` counts only the shards on other machines.
     end: CampaignEnd,
     sinks: Vec<Box<dyn Sink>>,
     unsaved: Vec<io::Error>,
     is_full: bool,
     /// CPU time of this process before the campaign.
     earlier_cpu: Nanos,
-    /// The same of its children.
+    /// CPU time of this process's children before the campaign.
     earlier_children: Nanos,
     began: Instant,
 }
@@ -82,7 +82,7 @@ impl Results {
             [io::ErrorKind::StorageFull, io::ErrorKind::QuotaExceeded].contains(&error.kind());
         if full && !self.is_full {
             self.is_full = true;
-            // `--resume` continues it.
+            // The campaign counts as interrupted, so that `--resume` can continue it when there is space again.
             self.end.interrupted = true;
             let place = FolderError::file_of(&error).unwrap_or(&self.end.start.out).display();
             print_error(&format!("no space is left for {place}: the campaign stops"));
@@ -95,7 +95,7 @@ impl Results {
         self.is_full
     }
 
-    /// Adds a run, with the processor time of its nodes and the reason why it could not be saved.
+    /// Adds a finished run, with the CPU time of its nodes and the error of saving it, if there was one.
     pub fn ended(&mut self, run: RunRecord, node_cpu: Nanos, unsaved: Option<io::Error>) {
         self.end.node_cpu += node_cpu;
         unsaved.into_iter().for_each(|error| self.unsaved(error));
@@ -120,7 +120,7 @@ impl Results {
         unsaved.into_iter().for_each(|error| self.unsaved(error));
     }
 
-    /// Replaces what was known about this failure.
+    /// Adds the cause of a failure, and replaces any earlier cause of the same failure.
     pub fn examined(&mut self, cause: Cause) {
         self.end.causes.retain(|known| known.key() != cause.key());
         self.end.causes.push(cause);
@@ -139,7 +139,7 @@ impl Results {
         self.end.controls.push(control);
     }
 
-    /// The campaign goes on without this program.
+    /// Marks the campaign as unfinished without reporting a Ctrl-C. Its jobs on a cluster may still be running.
     pub fn left(&mut self) {
         self.end.interrupted = true;
     }
@@ -176,7 +176,8 @@ impl Results {
         }
         self.end.elapsed = self.began.elapsed().into();
         self.end.tester_cpu += cpu_time(UsageWho::RUSAGE_SELF).saturating_sub(self.earlier_cpu);
-        // Guests, clients and the trials of shrinking are children, but no run counts them.
+        // The sum over runs misses guests, clients and the trials of shrinking. The CPU time of all child processes includes
+        // them.
         let children = cpu_time(UsageWho::RUSAGE_CHILDREN).saturating_sub(self.earlier_children);
         self.end.node_cpu = self.end.node_cpu.max(children);
         let end = self.end.clone();
@@ -185,7 +186,7 @@ impl Results {
     }
 }
 
-/// The CPU time so far of this process, or of its children that have exited, with that of theirs.
+/// The CPU time that this process has used so far, or that all its exited descendants have.
 fn cpu_time(who: UsageWho) -> Nanos {
     let time = |usage: Usage| (usage.user_time() + usage.system_time()).num_nanoseconds() as u64;
     Nanos(getrusage(who).map(time).unwrap_or_default())

@@ -27,15 +27,15 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
-/// Saves the executions of one mode in the folder of a campaign.
+/// Saves executions in the folder of a campaign. `world` has the options of the world that executed them.
 pub struct Store<'a> {
     pub spec: &'a Spec,
     pub world: &'a WorldOptions,
 }
 
 impl Store<'_> {
-    /// Saves a run if it has a folder, relative to the campaign's. Returns its record, without failures, coverage
-    /// and a logged error, and why it could not be saved.
+    /// Saves a run in `folder`, which is relative to the campaign's. Returns its record and any error of saving. The caller
+    /// fills in the record's failures, coverage and logged error.
     pub fn save(
         &self,
         plan: &Plan,
@@ -75,7 +75,7 @@ impl Store<'_> {
             feedback: Vec::new(),
             progress: Progress::default(),
             boot: plan.exact.boot.as_ref().map(|boot| boot.seed),
-            // A regression runs on later programs, which have other loops.
+            // The busy loops that the machine has found are dropped, because a regression runs on later builds of the programs.
             machine: plan
                 .exact
                 .machine
@@ -111,7 +111,7 @@ impl Store<'_> {
             has_coarse_ids: false,
             verification: None,
             assertions: cases::assertions(execution),
-            // Simulated systems are compared by other means.
+            // Message counts and latencies are reported only for real processes.
             costs: (self.world.kind() != WorldKind::Sim)
                 .then(|| Costs::of(plan, execution))
                 .flatten(),
@@ -159,7 +159,7 @@ impl Store<'_> {
         report::folder::write(&path, &run).map_err(io::Error::from)
     }
 
-    /// Where a plan is stored that its file and its seed do not give, if its run has no folder.
+    /// The file for the plan of a run without a folder. None if the workload file and the seed give that plan again.
     fn plan_file(&self, plan: &Plan) -> Option<PathBuf> {
         let file = || {
             self.spec.start.out.join(super::folders::plan_file(&plan.id.workload, plan.run_id()))

@@ -12,7 +12,7 @@ use std::fs;
 use std::io;
 use std::path::PathBuf;
 
-/// The reports that hear of each event. Files come first, so that the terminal has the last word.
+/// The reports that receive each event of a campaign. Files come first, so that they exist when the terminal names them.
 pub fn reports(spec: &Spec, resumed: Option<&fs::File>) -> Result<Vec<Box<dyn Sink>>, Failure> {
     let runs = match resumed {
         Some(file) => RunsFile::behind(file.try_clone().unavailable()?),

@@ -16,7 +16,7 @@ const LIST: &str = "trials.jsonl";
 struct Line {
     #[serde(flatten)]
     trial: Logged,
-    /// Below the folder of the run.
+    /// The trial's own folder, relative to that of its run, if it was saved.
     #[serde(skip_serializing_if = "Option::is_none")]
     folder: Option<PathBuf>,
 }

@@ -12,10 +12,10 @@ use std::net::SocketAddr;
 
 const MOST_REASONS: usize = 12;
 const MOST_WORDS: usize = 40;
-/// A longer word is a token or a body.
+/// The length above which a word is taken for a token or a body, which differs in each response.
 const LONGEST_WORD: usize = 40;
 
-/// How many operations ended in this way, for each reason.
+/// Counts the operations that ended as `kind`, by their generalized error.
 pub fn reasons(execution: &Execution, names: &Names, kind: EventType) -> BTreeMap<String, u64> {
     let (mut counts, mut known) = (BTreeMap::new(), BTreeMap::new());
     for end in execution.history.iter().filter(|end| end.kind == kind) {
@@ -29,7 +29,7 @@ pub fn reasons(execution: &Execution, names: &Names, kind: EventType) -> BTreeMa
         if counts.len() < MOST_REASONS || counts.contains_key(&reason) {
             *counts.entry(reason).or_default() += 1;
         } else if reason.starts_with(Completion::UNEXPLAINED) {
-            // A diagnostic counts all of these.
+            // Unexplained responses are counted even beyond the limit of reasons, because a diagnostic states their number.
             *counts.entry(format!("{}: …", Completion::UNEXPLAINED)).or_default() += 1;
         }
     }
@@ -55,7 +55,7 @@ pub fn unexplained_response(reason: &str) -> Option<&str> {
 /// The reason without the names and numbers that differ each time. An HTTP status stays.
 fn general(reason: &str, names: &Names) -> String {
     let (mut words, mut previous) = (Vec::new(), "");
-    // A command logs first, and ends with its error.
+    // Of the output of a client command only the last line is kept, because its error follows its log.
     let reason = match (reason.split_once("`: "), reason.rsplit_once(" ⏎ ")) {
         (Some((head, _)), Some((_, last))) if head.contains("exit code") => {
             format!("{head}`: … {last}")
@@ -73,7 +73,7 @@ fn general(reason: &str, names: &Names) -> String {
         previous = word;
         match core {
             _ if words.len() == MOST_WORDS => return words.join(" ") + " …",
-            // It only says where the rest happened.
+            // A prefix such as `n2:` only says which node had the error.
             _ if is_node && end == ":" => {}
             _ if is_node => words.push(format!("a node{end}")),
             _ if core.parse::<SocketAddr>().is_ok() => {

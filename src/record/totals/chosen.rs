@@ -5,8 +5,8 @@ use std::cell::OnceCell;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// The number of the workload, the seed, and the number of earlier runs. A replay repeats one seed, so
-/// only the last part tells its runs apart.
+/// The position of a run in a campaign: the index of its workload, its seed, and the number of runs that ended before it. A
+/// replay repeats one seed, so only the last part tells its runs apart.
 pub(super) type Place = (usize, u64, u64);
 
 /// Runs with something in common: their number, and the first of them.
@@ -70,7 +70,7 @@ impl<'a> Shared<'a> {
     }
 
     pub(super) fn get(&self) -> Arc<RunRecord> {
-        // These may be thousands, and reports show only their sums.
+        // A run may have thousands of these entries, and reports show only their sums.
         let copy = || RunRecord {
             feedback: Vec::new(),
             tests: Vec::new(),

@@ -26,31 +26,31 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use times::Times;
 
-/// Records in the table of runs, by the reason why they are there.
+/// The maximum numbers of records that are kept for the report's table of runs, for each reason to list a run.
 const NOT_VALID: usize = 1_000;
 const SLOWEST: usize = 100;
 const SAVED: usize = 200;
 const SAMPLE: usize = 200;
 
-/// The runs of a campaign.
+/// The totals of a campaign's runs, with the few records that reports show.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Runs {
     pub tally: Tally,
     pub coverage: Coverage,
     /// The operations that certainly failed, by their reason.
     pub refusals: BTreeMap<String, u64>,
-    /// The same for those that may have happened.
+    /// The operations whose outcome is unknown, by their reason.
     pub indeterminate: BTreeMap<String, u64>,
     pub cases: Cases,
     pub times: Times,
     pub costs: TotalCosts,
     /// The result of `chaos replay --verify` so far.
     pub verification: Option<Verification>,
-    /// The number of runs that complete it.
+    /// The number of runs after which a verification is complete. None in other campaigns.
     verifying_runs: Option<u64>,
-    /// In the order of the campaign.
+    /// The totals of each workload, in the campaign's order.
     parts: Vec<Part>,
-    /// The known failures that were repeated.
+    /// By the index of its workload and its seed, the record of each regression that has run.
     known: BTreeMap<(usize, u64), Option<Arc<RunRecord>>>,
     not_valid: Chosen<NOT_VALID>,
     slowest: Chosen<SLOWEST>,
@@ -59,7 +59,7 @@ pub struct Runs {
 }
 
 impl Runs {
-    /// No run yet.
+    /// The totals of a campaign before its first run.
     pub fn of(start: &CampaignStart) -> Runs {
         let part = |name: &String| Part { name: name.clone(), ..Part::default() };
         let parts = start.workloads.iter().map(|workload| part(&workload.name)).collect();
@@ -102,11 +102,11 @@ impl Runs {
             Status::Invalid | Status::Unknown => self.not_valid.offer(0, place, shared),
         }
         self.slowest.offer(u64::MAX - run.cluster_time.0, place, shared);
-        // A hash is as good as a random number, and does not depend on the order.
+        // The sample is chosen by a hash of the seed, so that it does not depend on the order in which runs end.
         self.sample.offer(fnv1a(&run.seed.to_le_bytes()), place, shared);
     }
 
-    /// The first run is the counterexample, and the others are new.
+    /// Adds a run to the result of a verification. The first run is the counterexample, and the others have new plans.
     fn add_verification(&mut self, run: &RunRecord) {
         let (Some(wanted), Some(own)) = (self.verifying_runs, &run.verification) else { return };
         let is_last = self.tally.runs() >= wanted;
@@ -125,7 +125,7 @@ impl Runs {
         self.parts.iter().map(|part| part.logged_errors.runs).sum()
     }
 
-    /// The runs of a workload.
+    /// The totals of one workload.
     pub fn part(&self, workload: &str) -> Option<&Part> {
         self.parts.iter().find(|part| part.name == workload)
     }
@@ -184,7 +184,7 @@ impl Runs {
 #[derive(Clone, Debug)]
 pub struct Cluster<'a> {
     pub runs: u64,
-    /// The first of them, by workload and seed.
+    /// The first of those runs by workload and seed, each with its violation.
     pub failures: Vec<(&'a RunRecord, &'a Violation)>,
 }
 

@@ -18,10 +18,10 @@ use std::collections::{BTreeMap, BTreeSet};
 /// ones are only counted.
 pub(super) const MOST_KINDS: usize = 1_000;
 const MOST_FEATURES: usize = 100_000;
-/// Records of each kind of failure.
+/// The maximum number of records that are kept for each kind of failure.
 pub(super) const EACH_KIND: usize = 100;
 
-/// The runs of a workload.
+/// The totals of one workload's runs.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Part {
     pub(super) name: String,
@@ -29,7 +29,7 @@ pub struct Part {
     pub properties: BTreeMap<Property, Verdicts>,
     /// Whether any run [noticed](RunRecord::noticed) a fault.
     pub noticed: Option<bool>,
-    /// The diagnostics of its runs, by whether they [need every run](Diagnostic::needs_every_run).
+    /// The diagnostics about lacking evidence that all valid runs have. See [`Diagnostic::needs_every_run`].
     pub in_all_valid_runs: BTreeSet<Diagnostic>,
     pub in_any_run: BTreeSet<Diagnostic>,
     /// Runs with an error in the log of a node.
@@ -48,18 +48,18 @@ pub struct Part {
     pub reactions: Reactions,
     pub missed_reactions: Group<1>,
     pub services: Services,
-    /// The faults that were attempted before the drill.
+    /// The number of faults that were attempted before the drill.
     pub attempted: u64,
-    /// Whether any run injected one of them, and the runs that failed to.
+    /// Whether any run injected such a fault. `not_injected` has the runs whose faults all failed.
     pub has_injected: bool,
     pub not_injected: Group<1>,
-    /// Like [`RunRecord::injections`].
+    /// The sums of [`RunRecord::injections`].
     pub injections: BTreeMap<String, Injections>,
     /// The times to recover, by the kind of fault and the services of its victims.
     pub recoveries: BTreeMap<(String, BTreeSet<String>), Times>,
-    /// Those outside the sweep and the list, whose runs are mostly an outage.
+    /// The operations of all runs outside the sweep and the list of situations, which consist mostly of an outage.
     pub ordinary_operations: OperationCounts,
-    /// The runs of the sweep that have a verdict.
+    /// The number of situations of the sweep that were tried.
     pub swept: u64,
     /// The id of the first run that reached each I/O point and assertion.
     pub features: BTreeMap<Feature, u64>,
@@ -67,7 +67,7 @@ pub struct Part {
     pub reached: BTreeMap<String, u64>,
     /// Failed runs by the [kind](Violation::kind) of their first violation.
     pub(super) failures: BTreeMap<ViolationKind, Group<EACH_KIND>>,
-    /// The same by each failure that is no consequence of another.
+    /// Failed runs by each of their failures that is no consequence of another.
     pub suspicions: BTreeMap<Suspicion, Failures>,
     /// By symptom, the properties that were violated as its consequences.
     pub consequences: BTreeMap<String, BTreeSet<Property>>,
@@ -75,7 +75,7 @@ pub struct Part {
     pub(super) reasons: BTreeMap<String, Group<1>>,
 }
 
-/// What the failures of an accepted id differ in.
+/// The distinct failures that one accepted id covers: their narrower ids, and their crash sites.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Covered {
     pub narrower: BTreeSet<Id>,
@@ -95,7 +95,7 @@ impl Covered {
     }
 }
 
-/// A symptom with its suspects.
+/// The id of a failure before any trial: its symptom, and all faults that are suspected of causing it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Suspicion {
     pub id: Id,
@@ -108,13 +108,13 @@ pub type Failures = Group<12>;
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Verdicts {
     pub runs: u64,
-    /// How much they checked, in the property's unit.
+    /// How much those runs checked, in the property's unit.
     pub checked: u64,
     /// The runs that reached a verdict although there was nothing to check.
     pub vacuous: u64,
-    /// The runs in which an accepted failure of another property kept it from being checked.
+    /// The runs in which an accepted failure of another property kept this property from being checked.
     pub masked: u64,
-    /// The runs that are neither of those two.
+    /// The runs that are neither vacuous nor masked.
     pub examined: u64,
     /// Violations by kind.
     pub violations: BTreeMap<ViolationKind, Group<1>>,
@@ -229,7 +229,7 @@ impl Part {
         }
     }
 
-    /// The worst result. A run with an accepted finding can still be unknown.
+    /// The worst result of the workload's runs. A run with an accepted finding can still be unknown.
     pub fn status(&self) -> Status {
         self.tally.status().max(if self.reasons.is_empty() {
             Status::Valid
@@ -248,7 +248,7 @@ impl Part {
         }
     }
 
-    /// Keeps what the diagnostics of the workload follow from.
+    /// Adds the facts of a run from which the workload's diagnostics follow.
     fn add_doubts(&mut self, place: Place, shared: &Shared<'_>) {
         let run = shared.run;
         self.excused_losses += run.excused_losses.unwrap_or(0);
@@ -318,7 +318,7 @@ fn count<K: Ord, const MOST: usize>(
     run: &Shared<'_>,
 ) {
     if !groups.contains_key(&key) && groups.len() == MOST_KINDS {
-        // The tally counts it all the same.
+        // The run gets no group, but the tally still counts it.
         return;
     }
     groups.entry(key).or_default().add(place, run);

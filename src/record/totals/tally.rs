@@ -5,20 +5,20 @@ use chaos::check::Status;
 use chaos_node::Nanos;
 use serde::Serialize;
 
-/// Sums of runs.
+/// The sums over a set of runs.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct Tally {
     pub valid: u64,
     pub invalid: u64,
-    /// Those invalid runs that have only accepted findings.
+    /// The invalid runs that have only accepted findings.
     pub accepted: u64,
     pub unknown: u64,
     pub operations: OperationCounts,
     pub faults: FaultCounts,
-    /// Of the time that a run's cluster ran.
+    /// The mean time that a run's cluster ran. `deviation` is its standard deviation.
     pub mean: Nanos,
     pub deviation: Nanos,
-    /// In microseconds.
+    /// The sum of those times in microseconds. `squares` is the sum of their squares.
     #[serde(skip)]
     sum: u128,
     #[serde(skip)]
@@ -53,7 +53,7 @@ impl Tally {
         self.time(run.cluster_time);
     }
 
-    /// Whole numbers give the same sums in any order.
+    /// Adds the time of a run. The sums are integers, so that they do not depend on the order of runs.
     fn time(&mut self, time: Nanos) {
         let (runs, micros) = (u128::from(self.runs()), u128::from(time.0 / 1_000));
         self.sum += micros;

@@ -4,11 +4,12 @@ use chaos::check::{Costs, Span};
 use chaos_node::Nanos;
 use std::collections::BTreeMap;
 
-/// How long runs took, with an error below one per cent.
+/// A histogram of durations, with an error below one per cent.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Times {
     runs: u64,
-    /// The longest and their number, by the first eight bits of the time, and the number of bits behind them.
+    /// Each bucket's longest time and its count. The key is the number of dropped low bits, and the eight leading bits of a
+    /// time.
     counts: BTreeMap<(u32, u64), (Nanos, u64)>,
 }
 
@@ -24,17 +25,17 @@ impl Times {
         self.runs
     }
 
-    /// Times with their numbers, the shortest first.
+    /// Each bucket's longest time and its count, the shortest first.
     pub fn iter(&self) -> impl Iterator<Item = (Nanos, u64)> {
         self.counts.values().copied()
     }
 
-    /// The time that so many per cent of the runs did not exceed.
+    /// The percentile: the time that this percentage of the runs did not exceed.
     pub fn rank(&self, percent: u64) -> Nanos {
         self.nth((self.runs * percent).div_ceil(100).saturating_sub(1))
     }
 
-    /// Of an even number of times, the mean of the two in the middle.
+    /// The median. Of an even number of times, it is the mean of the two in the middle.
     pub fn median(&self) -> Nanos {
         Nanos(self.nth(self.runs.saturating_sub(1) / 2).0.midpoint(self.nth(self.runs / 2).0))
     }
@@ -60,7 +61,7 @@ pub struct TotalCosts {
     pub until_everywhere: Spans,
 }
 
-/// The medians of runs, and the longest time of all.
+/// A histogram of the runs' median durations, and the longest duration in any run.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Spans {
     pub medians: Times,
