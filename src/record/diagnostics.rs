@@ -340,7 +340,7 @@ fn of_faults(workload: &WorkloadStart, part: &Part) -> Option<Diagnostic> {
 
 #[cfg(test)]
 mod tests {
-    use super::{Diagnostic, RunRecord};
+    use super::Diagnostic;
     use crate::record::{CampaignKind, VerificationStart};
     use crate::report::sample;
 
@@ -370,7 +370,7 @@ mod tests {
             let mut end = sample::campaign();
             let example = end.findings()[0].example.clone();
             let accepted = |index: usize| {
-                let mut run = RunRecord { has_coarse_ids: false, ..example.clone() };
+                let mut run = example.clone();
                 (run.seed, run.stopped_early, run.failures) =
                     (index as u64, stopped_early[index], example.failures.clone());
                 let failure = &mut run.failures[0];

@@ -96,10 +96,6 @@ pub(crate) fn campaign() -> CampaignEnd {
 fn totals(start: &CampaignStart, runs: impl IntoIterator<Item = RunRecord>) -> Runs {
     let mut totals = Runs::of(start);
     for mut run in runs {
-        // A test may have changed the outcomes from which the failures were derived.
-        if std::mem::take(&mut run.has_coarse_ids) {
-            run.failures.clear();
-        }
         crate::record::stored::derive_failures(&mut run);
         totals.add(&run);
     }
@@ -126,6 +122,10 @@ impl CampaignEnd {
 /// Changes them, and counts them again.
 pub(crate) fn edit(end: &mut CampaignEnd, change: impl FnOnce(&mut Vec<RunRecord>)) {
     let mut runs = runs(end);
+    // The change may alter the outcomes from which the failures were derived, or set other failures.
+    for run in runs.iter_mut().filter(|run| run.has_coarse_ids) {
+        (run.failures, run.has_coarse_ids) = (Vec::new(), false);
+    }
     change(&mut runs);
     end.runs = totals(&end.start, runs);
 }

@@ -148,7 +148,8 @@ mod tests {
             assert_eq!(serde_json::to_value(&start).unwrap(), stored(&fields));
             start.kind
         };
-        let failure = json!({ "folder": "f", "kind": "no-crash", "world": "exact", "rules": 1 });
+        let failure =
+            json!({ "folder": "f", "kind": "no-crash: panic", "world": "exact", "rules": 1 });
         let verification = json!({
             "repeats": failure, "verifies": { "id": "no-crash", "title": "t" }, "changes": ["c"],
             "inherited_recipe": {}, "verify_command": "chaos replay f --verify",
