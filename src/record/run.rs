@@ -29,7 +29,7 @@ use std::path::PathBuf;
 pub struct RunRecord {
     /// The workload's name.
     pub workload: String,
-    /// The [id](chaos::plan::Plan::id) of the run's plan.
+    /// The [id](chaos::plan::Plan::run_id) of the run's plan.
     pub seed: u64,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lineage: Option<Lineage>,
