@@ -1,12 +1,13 @@
 //! Finds the variables that a workload's commands set themselves, because their values may be secrets.
 //!
-//! Besides the commands it reads the shell scripts and `.env` files that they name, Cargo's configuration if they start Cargo,
-//! and the scripts of `package.json` if they start a package manager of Node.js. `chaos test` passes a tool's variables through such a script. No other file is read: a pack has each file that
+//! Besides the commands it reads the shell scripts and `.env` files that they name, directly or through another script, and the
+//! configuration of Cargo, make or npm if they start that. `chaos test` passes a tool's variables through such a script. No other file is read: a pack has each file that
 //! an exact run opened, so only those qualify that the command opens anyway.
 
 #![allow(clippy::disallowed_methods, reason = "the values are in the user's files")]
 
 use chaos::plan::server::ServerPlan;
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::{env, fs};
 
@@ -22,20 +23,28 @@ pub(super) fn of(plan: &ServerPlan) -> Vec<Variable> {
     for command in plan.commands() {
         found.scan(command);
     }
-    let Found { mut variables, mut files, starts_cargo, starts_npm } = found;
     // The commands of containers name the files of their images.
     if plan.is_self_contained() {
-        return variables;
+        return found.variables;
     }
-    files.sort();
-    files.dedup();
-    let package = starts_npm.then(|| read(Path::new("package.json"))).flatten();
-    let scripts = files.iter().filter_map(|file| read(Path::new(file)));
-    for text in scripts.chain(package.as_deref().map(scripts_of_package).unwrap_or_default()) {
-        let mut found = Found::default();
-        found.scan(&text);
-        variables.extend(found.variables);
+    let mut seen = BTreeSet::new();
+    while let Some(file) = found.files.pop() {
+        if seen.insert(file.clone()) {
+            found.scan(&read(Path::new(&file)).unwrap_or_default());
+        }
     }
+    if found.starts_make {
+        let text =
+            ["GNUmakefile", "makefile", "Makefile"].iter().find_map(|name| read(Path::new(name)));
+        found.scan(
+            &text.unwrap_or_default().replace(" := ", "=").replace(" ?= ", "=").replace(" = ", "="),
+        );
+    }
+    if found.starts_npm {
+        let package = read(Path::new("package.json")).unwrap_or_default();
+        scripts_of_package(&package).iter().for_each(|script| found.scan(script));
+    }
+    let Found { mut variables, starts_cargo, .. } = found;
     if starts_cargo {
         let home = plan.test.as_ref().and_then(|test| {
             let default = || Some(Path::new(test.variables.get("HOME")?).join(".cargo"));
@@ -70,6 +79,7 @@ struct Found {
     files: Vec<String>,
     starts_cargo: bool,
     starts_npm: bool,
+    starts_make: bool,
 }
 
 impl Found {
@@ -93,6 +103,7 @@ impl Found {
                 _ => {
                     may_assign = false;
                     self.starts_cargo |= name == "cargo";
+                    self.starts_make |= name == "make";
                     self.starts_npm |= ["npm", "pnpm", "yarn"].contains(&name);
                     if previous == "-c" {
                         self.scan(&text);

@@ -1,4 +1,4 @@
-//! An accepted stale read covers final reads that only lag, but no write that is lost just before them.
+//! A lost write is found behind an accepted stale read, and behind a lease that only a jump of the date ends.
 
 use crate::cli_support::{Home, says};
 
@@ -37,6 +37,44 @@ fn the_final_reads_are_repeated_until_they_stop_lagging() {
     for (last, code, expected) in [("3", 0, "accepted"), ("4", 1, "linearizable/lost-write")] {
         let home = Home::with(&WORKLOAD.replace("LAST", last));
         home.write("store.pl", STORE);
+        let run = ["run", "w.yaml", "--exact", "-n", "1", "--seed", "1", "--no-shrink"];
+        says(&home.chaos(&run).code(code), expected);
+    }
+}
+
+/// After a restart it waits for 12 hours. With `forgets` it then has no data, and with `expires` its data lasts for an hour.
+const LEASED: &str = r#"
+use IO::Socket::INET;
+my ($quirk, $log, %data, %time) = ($ARGV[0], "$ENV{CHAOS_DATA}/log");
+my $ready = -e $log ? time + 12 * 3600 : 0;
+if ($quirk ne 'forgets' and open my $old, $log) { for (<$old>) { my ($key, $value) = split; ($data{$key}, $time{$key}) = ($value, time) } }
+open my $new, '>>', $log;
+my $server = IO::Socket::INET->new(LocalPort => $ENV{CHAOS_PORT}, Listen => 128, ReuseAddr => 1) or die;
+while (my $client = $server->accept) {
+    my ($command, $key, $value) = split ' ', scalar <$client>;
+    next if time < $ready;
+    delete $data{$key} if $quirk eq 'expires' and time > $time{$key} + 3600;
+    if ($command eq 'GET') { print $client defined $data{$key} ? "VALUE $data{$key}\n" : "none\n"; next }
+    ($data{$key}, $time{$key}) = ($value, time);
+    syswrite $new, "$key $value\n";
+    print $client "OK\n";
+}
+"#;
+
+#[test(slow, needs(Kernel, Program("perl")))]
+fn a_loss_after_a_jump_of_the_date_counts_unless_the_jump_alone_loses_data() {
+    let (target, _) = WORKLOAD.split_once("accept:").unwrap();
+    let steps =
+        "steps: [send: { op: put, value: '1' }, kill: { nodes: [n1] }, start: { nodes: [n1] }]";
+    for (quirk, code, expected) in [
+        ("keeps", 0, "1 valid"),
+        ("forgets", 1, "linearizable/lost-write"),
+        ("expires", 2, "advanced the date"),
+    ] {
+        let home = Home::with(
+            &format!("{target}{steps}").replace("store.pl", &format!("store.pl {quirk}")),
+        );
+        home.write("store.pl", LEASED);
         let run = ["run", "w.yaml", "--exact", "-n", "1", "--seed", "1", "--no-shrink"];
         says(&home.chaos(&run).code(code), expected);
     }

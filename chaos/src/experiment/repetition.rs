@@ -6,13 +6,15 @@
 use super::lab::{Lab, Purpose};
 use super::vary::{self, on_behalf_of};
 use crate::check::control::without_faults;
-use crate::check::{Property, Status, Verdict, ViolationKind, check};
+use crate::check::{Property, Status, Verdict, Violation, check};
 use crate::diagnostic::Diagnostic;
+use crate::driver::DAY;
 use crate::facts::Payload;
 use crate::facts::notes::Note;
 use crate::facts::probe::{Probe, Sample, Samples, Stage, lost};
+use crate::faults::date_jump::DateJump;
 use crate::finding::Case;
-use crate::plan::Plan;
+use crate::plan::{Moment, Plan, PlannedFault};
 use crate::world::WorldKind;
 use chaos_checker::Budget;
 use chaos_node::{Nanos, NodeId};
@@ -30,9 +32,16 @@ pub(super) async fn after_stall(lab: &Lab, run: Case) -> (Case, Option<Diagnosti
 }
 
 /// A failure that began after chaos had advanced the date counts if it also occurs without that jump. The control equals the
-/// run up to the jump, so it has the run's earlier violations too.
+/// run up to the jump, so it has the run's earlier violations too. Data may expire during that wait as well, so a violation about
+/// data needs the opposite control: the jump without the faults.
 pub(super) async fn after_date_jump(lab: &Lab, run: Case) -> Case {
-    let doubted = doubted_by_date(&run);
+    let (of_data, others): (Vec<_>, Vec<_>) =
+        doubted_by_date(&run).into_iter().partition(|violation| !violation.events.is_empty());
+    if !of_data.is_empty() && keeps_data_for_a_day(lab, &run, &of_data).await {
+        let plan = run.plan.edited(|plan| plan.schedule.wait.survives_date_jump = true);
+        return Case::check(plan, run.execution, &lab.context.accepted, &Budget::default());
+    }
+    let doubted = Vec::from_iter(others.iter().map(Violation::kind));
     if doubted.is_empty() {
         return run;
     }
@@ -59,9 +68,28 @@ pub(super) async fn after_date_jump(lab: &Lab, run: Case) -> Case {
     control
 }
 
-/// The violations that do not count because they followed a jump of the date. Those about data are left out: a control
-/// waits for minutes, in which data may expire as well.
-fn doubted_by_date(run: &Case) -> Vec<ViolationKind> {
+/// Whether the run's load passes without faults, if chaos then waits as long as the run did, and advances the date.
+async fn keeps_data_for_a_day(lab: &Lab, run: &Case, doubted: &[Violation]) -> bool {
+    let phases = run.execution.phases;
+    let mut plan = without_faults(&run.plan.as_executed(&run.execution));
+    let at =
+        plan.schedule.duration + phases.end.saturating_sub(phases.healed.unwrap_or(phases.end));
+    let (fault, lasts) = (DateJump { by: DAY }.into(), Nanos::from_secs(60));
+    plan.set_faults(vec![PlannedFault { at, when: Moment::Anytime, lasts, fault, draw: 0 }]);
+    let checks = doubted.iter().map(|violation| violation.property).collect();
+    // The minute after the jump lets a periodic cleanup run.
+    let plan =
+        on_behalf_of(&run.plan, "later date", plan.with_duration(at + lasts).with_checks(checks));
+    let control = lab.execute(Purpose::SameDate, plan).await;
+    lab.discard(Purpose::SameDate);
+    if let Some(control) = &control {
+        lab.forget(&Vec::from_iter(&control.failures));
+    }
+    control.is_some_and(|control| control.status() == Status::Valid)
+}
+
+/// The violations that do not count because they followed a jump of the date.
+fn doubted_by_date(run: &Case) -> Vec<Violation> {
     let is_jump = |payload: &Payload| {
         matches!(payload, Payload::Note(Note::Diagnostic(Diagnostic::DateAdvanced { .. })))
     };
@@ -72,11 +100,7 @@ fn doubted_by_date(run: &Case) -> Vec<ViolationKind> {
     let mut execution = run.execution.clone();
     execution.facts.entries.retain(|(_, fact)| !is_jump(fact));
     let outcomes = check(&run.plan.clone().with_checks(checks), &execution, &Budget::default());
-    let violations = outcomes.iter().filter_map(|outcome| outcome.violation());
-    violations
-        .filter(|violation| violation.events.is_empty())
-        .map(|violation| violation.kind())
-        .collect()
+    outcomes.iter().filter_map(|outcome| outcome.violation()).cloned().collect()
 }
 
 fn unknown_properties(run: &Case) -> Vec<Property> {

@@ -135,6 +135,21 @@ fn a_secret_that_a_program_loads_from_dotenv_is_hidden_and_an_unread_file_is_not
     }
 }
 
+#[test(slow, needs(Kernel, Program("make")))]
+fn secrets_of_a_sourced_script_and_of_a_makefile_are_hidden() {
+    let tests = with_out(Home::new());
+    tests.write("run.sh", ". ./settings.sh; make");
+    tests.write("settings.sh", "export FIRST_TOKEN=MADEUP-sourced; . ./empty.sh");
+    tests.write("empty.sh", "# . ./settings.sh");
+    tests.write(
+        "Makefile",
+        "export SECOND_TOKEN := MADEUP-made\nall:\n\t@echo $$FIRST_TOKEN $$SECOND_TOKEN; false\n",
+    );
+    chaos(&tests, &format!("test -n 1 {OUTPUTS} --no-shrink -- sh run.sh"), &[], &[]).code(1);
+    let log = tests.campaign("out/reports").join("runs/1/nodes/n1/stderr.log");
+    assert!(contents(&log).contains("*** ***"));
+}
+
 /// A pack has the project's own secrets, and takes those of the shell from the shell.
 fn replay_from_pack(project: &Home, run: &Path) {
     let other = with_out(Home::new());

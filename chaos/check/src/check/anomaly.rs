@@ -120,6 +120,24 @@ pub(crate) fn possible_loss<'a>(model: &str, execution: &'a Execution) -> Option
     absences.map(|absence| absence.first_read).min_by_key(ended)
 }
 
+/// The first read from which on all reads lack a write whose loss `may_lose` does not excuse.
+pub(crate) fn excess_loss<'a>(
+    model: &str,
+    execution: &'a Execution,
+    allowed: AllowedLoss,
+) -> Option<Operation<'a>> {
+    let is_safe = safe_writes(execution, allowed);
+    let keys = by_key(model, &Timeline::of(execution).operations);
+    let lacks = |key: &Key<'a>, read: &Operation<'a>| {
+        !key.is_counter && key.missed_among(read, &is_safe).is_some()
+    };
+    let first_lacking = |last: &Operation<'a>| {
+        let key = &keys[&last.key()];
+        key.reads.iter().rev().take(READS).take_while(|read| lacks(key, read)).last().copied()
+    };
+    final_reads(&keys, execution).iter().filter_map(first_lacking).min_by_key(ended)
+}
+
 /// The last read of each key, if it followed the faults.
 fn final_reads<'a>(keys: &BTreeMap<Value, Key<'a>>, execution: &Execution) -> Vec<Operation<'a>> {
     let is_final =
@@ -160,23 +178,17 @@ pub(crate) fn missed_write<'a>(
     if has_values { key.missed_among(read, counts).copied() } else { None }
 }
 
-/// Whether a read lacks a write that was acknowledged so long before the first fault, or after the last one, that no
-/// fault excuses its loss.
-pub(crate) fn exceeds(
-    model: &str,
-    execution: &Execution,
-    read: &Operation<'_>,
-    allowed: AllowedLoss,
-) -> bool {
-    let Some(window) = allowed.window() else { return false };
+/// Selects the writes that were acknowledged so long before the first fault, or after the last one, that no fault excuses their loss.
+fn safe_writes(execution: &Execution, allowed: AllowedLoss) -> impl Fn(&Operation<'_>) -> bool {
     let applied =
         || execution.faults.iter().filter_map(|fault| Some((fault.applied?, fault.ended)));
-    let is_safe = |write: &Operation<'_>| {
-        let called = Nanos(write.call.time.0);
+    move |write| {
+        let (Some(window), called) = (allowed.window(), Nanos(write.call.time.0)) else {
+            return false;
+        };
         applied().all(|(began, _)| ended(write) + window < began)
             || applied().all(|(_, over)| over.is_some_and(|over| over + window < called))
-    };
-    missed_write(model, &Timeline::of(execution).operations, read, &is_safe).is_some()
+    }
 }
 
 /// Whether the read that ended at this time lacks no acknowledged write, but has an older value than an earlier read.

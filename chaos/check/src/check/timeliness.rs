@@ -184,6 +184,8 @@ fn doubt<'a>(
         error
     } else if check.definition.timed && execution.lost > 0 && !has_waited() {
         Some(Reason::LostFrames(execution.lost))
+    } else if plan.schedule.wait.survives_date_jump && !evidence.events.is_empty() {
+        None
     } else {
         let onset = super::onset(property, evidence);
         DateJump::of(execution)?.may_explain(stage, onset).then_some(Reason::DateAdvanced)

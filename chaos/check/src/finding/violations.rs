@@ -237,7 +237,13 @@ fn anomalies(first: &Violation, plan: &Plan, execution: &Execution) -> Vec<Sympt
         violation
     };
     let mut proofs = Vec::from_iter(match plan.oracle.allowed_loss {
-        Some(_) => anomaly::of_read(&plan.oracle.model, execution, seen),
+        Some(allowed) => {
+            let mut proofs = anomaly::of_read(&plan.oracle.model, execution, seen);
+            if let Some(read) = anomaly::excess_loss(&plan.oracle.model, execution, allowed) {
+                proofs.entry(Anomaly::LostWrite).or_insert(read);
+            }
+            proofs
+        }
         None => anomaly::proofs(&plan.oracle.model, execution, seen, plan.serving()),
     });
     proofs.sort_by_key(|(_, read)| anomaly::ended(read));
@@ -266,10 +272,7 @@ fn anomalies(first: &Violation, plan: &Plan, execution: &Execution) -> Vec<Sympt
     }
     if may_hide_loss
         && let Some(read) = &anomaly::possible_loss(&plan.oracle.model, execution)
-        && plan
-            .oracle
-            .allowed_loss
-            .is_none_or(|allowed| anomaly::exceeds(&plan.oracle.model, execution, read, allowed))
+        && plan.oracle.allowed_loss.is_none()
     {
         let (violation, headline) =
             (by_read(read, Anomaly::LostWrite.defect()), title::headline(first));

@@ -21,6 +21,8 @@ pub struct Wait {
     pub awaits_convergence: bool,
     /// Whether a long wait continues without advancing the date, as in the control of a failure that followed such a jump.
     pub keeps_date: bool,
+    /// Whether a control without faults has kept its data when the date advanced, so that expiry explains no loss.
+    pub survives_date_jump: bool,
 }
 
 /// How a run keeps waiting when `recovery` is over.
@@ -68,6 +70,7 @@ impl Wait {
             whole_limit: None,
             ends_at_violation: self.ends_at_violation && present.ends_at_violation,
             keeps_date: self.keeps_date,
+            survives_date_jump: self.survives_date_jump,
             ..present
         }
     }

@@ -135,6 +135,8 @@ struct BaselineFile {
     ignores_roles: bool,
     #[serde(skip_serializing_if = "is_default")]
     keeps_date: bool,
+    #[serde(skip_serializing_if = "is_default")]
+    survives_date_jump: bool,
 }
 
 fn get() -> String {
@@ -230,6 +232,7 @@ impl BaselineFile {
             ends_at_violation: wait.ends_at_violation,
             awaits_convergence: wait.awaits_convergence,
             keeps_date: wait.keeps_date,
+            survives_date_jump: wait.survives_date_jump,
             whole_wait: wait.whole_limit,
             observe: start.observe,
             starts_empty: start.is_empty,
@@ -255,6 +258,7 @@ impl BaselineFile {
                 ends_at_violation: self.ends_at_violation,
                 awaits_convergence: self.awaits_convergence,
                 keeps_date: self.keeps_date,
+                survives_date_jump: self.survives_date_jump,
                 whole_limit: self.whole_wait,
             },
             ignores_roles: self.ignores_roles,

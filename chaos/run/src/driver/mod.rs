@@ -52,7 +52,7 @@ use std::collections::VecDeque;
 use survey::Survey;
 use understanding::Understanding;
 use wait::Wait;
-pub use wait::{Overdue, Pace, Stall};
+pub use wait::{DAY, Overdue, Pace, Stall};
 
 /// The most events for which room is reserved at the start.
 const MOST_ROOM: usize = 1 << 16;

@@ -19,7 +19,7 @@ use chaos_plan::plan::template::Template;
 use chaos_plan::plan::{Overtime, Plan, Property};
 use chaos_property::FaultRecord;
 
-const DAY: Nanos = Nanos::from_secs(24 * 3600);
+pub const DAY: Nanos = Nanos::from_secs(24 * 3600);
 
 /// What one attempt of a stage costs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
