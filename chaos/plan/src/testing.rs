@@ -18,16 +18,14 @@ pub fn fault(
     cut: &[(u16, u16)],
 ) -> FaultRecord {
     FaultRecord {
-        index: 0,
         kind: kind.to_owned(),
-        what: String::new(),
         victims: victims.iter().copied().map(NodeId).collect(),
-        sides: Vec::new(),
         cut: cut.iter().map(|(from, to)| (NodeId(*from), NodeId(*to))).collect(),
         attempted: Nanos::from_millis(from),
         applied: Some(Nanos::from_millis(from)),
         ended: Some(Nanos::from_millis(to)),
         effect: Some(String::new()),
+        ..FaultRecord::default()
     }
 }
 

@@ -160,13 +160,13 @@ pub enum Drop {
 }
 
 /// What happened to a planned fault.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Default, Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FaultRecord {
     /// Its index in the plan.
     pub index: usize,
     /// Its kind, such as `kill`.
     pub kind: String,
-    /// What was done, in words: `isolate n3`, `kill n1 n4`.
+    /// What was done, in words for people: `isolate n3`, `kill n1 n4`.
     pub what: String,
     /// The nodes that it struck.
     pub victims: Vec<NodeId>,
@@ -184,6 +184,45 @@ pub struct FaultRecord {
     pub ended: Option<Nanos>,
     /// What shows that it made a difference, such as `412 frames dropped`; missing if it made none.
     pub effect: Option<String>,
+    /// The facts that `what` states in words.
+    #[serde(default, skip_serializing_if = "FaultDetail::is_empty")]
+    pub detail: FaultDetail,
+}
+
+/// What code needs to know about a fault besides its kind and its victims.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct FaultDetail {
+    /// Why the fault was not injected, unless it merely had no victim.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub skipped: Option<Skipped>,
+    /// The node that was held for the injection, and the class of its I/O point, such as `sync:log>rename:log`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub point: Option<(NodeId, String)>,
+    /// Whether an upgrade returned its victim to the old version.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_rollback: bool,
+    /// The status with which an `http` fault responded.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub status: Option<u16>,
+}
+
+impl FaultDetail {
+    fn is_empty(&self) -> bool {
+        *self == FaultDetail::default()
+    }
+}
+
+/// Why a fault was not injected.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Skipped {
+    /// The run's mode lacks this kind of fault.
+    Unsupported,
+    /// Its event never occurred, a program had asked for no faults, or the injection failed.
+    Refused,
 }
 
 impl FaultRecord {

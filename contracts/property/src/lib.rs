@@ -17,8 +17,8 @@ mod verdict;
 
 pub use exactness::{Exactness, ProgramFile, Repeat};
 pub use execution::{
-    Crash, Drop, Execution, FaultRecord, MessageRecord, Messages, NodeRecord, Phases, ScriptEnd,
-    ScriptFailure, TraceHash, Traced, Traffic, given_up,
+    Crash, Drop, Execution, FaultDetail, FaultRecord, MessageRecord, Messages, NodeRecord, Phases,
+    ScriptEnd, ScriptFailure, Skipped, TraceHash, Traced, Traffic, given_up,
 };
 #[doc(hidden)]
 pub use punctuality::WAITS_PER_OPERATION;

@@ -271,6 +271,7 @@ mod tests {
             applied: Some(MS(7)),
             ended: Some(MS(8)),
             effect: None,
+            ..FaultRecord::default()
         };
         let crash = Crash { time: MS(9), status: String::new(), last_words: String::new() };
         let mut nodes = vec![NodeRecord::default(); 4];

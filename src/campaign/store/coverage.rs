@@ -93,6 +93,7 @@ mod tests {
             applied: applied.map(Nanos::from_millis),
             ended: None,
             effect: applied.map(|_| "it stopped".to_owned()),
+            ..FaultRecord::default()
         }
     }
 

@@ -1,10 +1,13 @@
 //! Counts which faults of a run were injected, and which were refused or left out.
 
 use crate::record::Injections;
-use chaos::faults::unsupported::is_left_out;
-use chaos::faults::{refusal, was_injected};
-use chaos_property::FaultRecord;
+use chaos::faults::was_injected;
+use chaos_property::{FaultRecord, Skipped};
 use std::collections::{BTreeMap, BTreeSet};
+
+fn is_left_out(fault: &FaultRecord) -> bool {
+    fault.detail.skipped == Some(Skipped::Unsupported)
+}
 
 /// The descriptions of the faults that this world cannot inject.
 pub fn left_out(faults: &[FaultRecord]) -> BTreeSet<String> {
@@ -14,7 +17,7 @@ pub fn left_out(faults: &[FaultRecord]) -> BTreeSet<String> {
 
 /// The first fault of a run that failed with an error, if none was injected. The error is part of its description.
 pub fn not_injected(faults: &[FaultRecord]) -> Option<String> {
-    let failed = faults.iter().find(|it| it.applied.is_some() || refusal(it).is_some());
+    let failed = faults.iter().find(|it| it.applied.is_some() || it.detail.skipped.is_some());
     failed.filter(|_| !faults.iter().any(was_injected)).map(|fault| fault.what.clone())
 }
 

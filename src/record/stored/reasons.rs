@@ -42,9 +42,8 @@ fn has_injected(fault: &FaultRecord, end: &Event, response: &str) -> bool {
         text.split([' ', ',', ':'])
             .find_map(|word| word.parse::<u16>().ok().filter(|status| *status >= 400))
     };
-    fault.kind == "http"
-        && fault.applied.is_some_and(|time| time.0 <= end.time.0)
-        && status(&fault.what).is_some_and(|injected| status(response) == Some(injected))
+    fault.applied.is_some_and(|time| time.0 <= end.time.0)
+        && fault.detail.status.is_some_and(|injected| status(response) == Some(injected))
 }
 
 /// The response in a reason from [`reasons`], if no rule of the workload explains it.

@@ -35,7 +35,7 @@ use chaos::facts::written::{self, Change, Content, Written};
 use chaos::facts::{Recorded, compat};
 use chaos::plan::Plan;
 use chaos::plan::by_session;
-use chaos::stored::PLAN_VERSION;
+use chaos::stored::{PLAN_VERSION, with_detail};
 use chaos::story::Run;
 use chaos::text::one_line;
 use chaos::world::WorldKind;
@@ -429,7 +429,9 @@ pub fn read_without_messages(folder: &Path) -> Result<SavedRun, FolderError> {
             .collect::<Result<_, _>>()?,
         trace: lines(&folder.join("trace.jsonl"))?.collect::<Result<_, _>>()?,
         messages: None,
-        faults: lines(&folder.join("faults.jsonl"))?.collect::<Result<_, _>>()?,
+        faults: lines(&folder.join("faults.jsonl"))?
+            .map(|fault| Ok(with_detail(fault?, &plan)))
+            .collect::<Result<_, FolderError>>()?,
         traffic: verdict.traffic,
         script: verdict.script,
         nodes,

@@ -180,6 +180,7 @@ mod tests {
             applied: Some(MS(4)),
             ended: Some(MS(5)),
             effect: None,
+            ..FaultRecord::default()
         });
         let violation = invalid(judge(&execution));
         let wanted = "n2 stores nothing for x, but n1, n3 store \"5\", 100ms after the last fault";

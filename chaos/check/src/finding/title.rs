@@ -183,7 +183,7 @@ fn described(plan: &Plan, fault: &FaultRecord, timeline: &Timeline<'_>) -> Strin
         (slow::KIND, "slowed down"),
     ];
     let mut verb = verbs.iter().find(|(kind, _)| kind.name == fault.kind).map(|(_, verb)| *verb);
-    if upgrade::is_rollback(fault) {
+    if fault.detail.is_rollback {
         verb = Some("rolled back");
     }
     let name = |victim: &NodeId| match timeline

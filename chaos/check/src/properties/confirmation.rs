@@ -222,6 +222,7 @@ mod tests {
                     applied: Some(at(event)),
                     ended: Some(at(event + 1).saturating_sub(Nanos(1))),
                     effect: None,
+                    ..FaultRecord::default()
                 });
             }
             invalid(judge(&PROPERTY, &plan(), &execution)).summary

@@ -430,6 +430,7 @@ mod tests {
             applied: Some(Nanos::from_millis(at)),
             ended: None,
             effect: None,
+            ..FaultRecord::default()
         };
         let mut trace = Trace::new();
         trace.leads(2, 7).follows(4, 7).follows(1, 9).leads(3, 9);

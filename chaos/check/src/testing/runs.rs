@@ -311,6 +311,7 @@ fn faults() -> Vec<FaultRecord> {
                 applied: Some(Nanos::from_millis(from)),
                 ended: Some(Nanos::from_millis(to)),
                 effect: effect.map(str::to_owned),
+                ..FaultRecord::default()
             }
         };
     let lossy = "links: loss 2%, reorder 5%";

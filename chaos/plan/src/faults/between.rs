@@ -80,7 +80,7 @@ impl Between {
         let mut victims: Vec<NodeId> = links.iter().flat_map(|it| [it.from, it.to]).collect();
         victims.sort_unstable();
         victims.dedup();
-        Struck { what: format!("{what} {self}"), victims, sides: Vec::new() }
+        Struck { what: format!("{what} {self}"), victims, ..Struck::default() }
     }
 
     /// Each direction alone, for the shrinker.

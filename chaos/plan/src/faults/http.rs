@@ -146,9 +146,13 @@ impl Strikes for Http {
             format!("http: {}, for requests", self.failure),
             Tampering::Http(self.failure, self.share),
         );
-        strike.on_links(Trouble::Http, &what, &self.between, |strike, links| {
+        let mut struck = strike.on_links(Trouble::Http, &what, &self.between, |strike, links| {
             links.iter().for_each(|it| strike.tamper(Some(it.from), Some(it.to), tampering));
-        })
+        });
+        if let Outcome::Status(status) = self.failure.outcome {
+            struck.detail.status = Some(status);
+        }
+        struck
     }
 
     fn keys(&self) -> Option<Vec<String>> {

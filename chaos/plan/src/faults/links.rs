@@ -101,7 +101,7 @@ impl Strikes for Links {
         Struck {
             what: format!("all links: {}", self.params),
             victims: strike.nodes.to_vec(),
-            sides: Vec::new(),
+            ..Struck::default()
         }
     }
 

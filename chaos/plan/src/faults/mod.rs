@@ -357,21 +357,6 @@ pub fn was_injected(fault: &FaultRecord) -> bool {
     fault.applied.is_some() && (fault.effect.is_some() || fault.kind != command::KIND.name)
 }
 
-/// Precedes the I/O point in the description of a fault, if another node than its victim has reached that point.
-pub fn when_peer_is(peer: NodeId) -> String {
-    format!(" when {peer} is")
-}
-
-/// Describes a fault that could not be applied. [`FaultRecord`] is public and can get no field for the reason.
-pub fn refused(what: &str, reason: &str) -> String {
-    format!("{what}: {reason}")
-}
-
-/// The reason of a fault that was [`refused`].
-pub fn refusal(fault: &FaultRecord) -> Option<&str> {
-    fault.what.split_once(": ").filter(|_| fault.applied.is_none()).map(|(_, reason)| reason)
-}
-
 /// Whether a recorded fault, or a message that it delayed, may have outlasted the time of the faults, after which clients
 /// send nothing.
 pub fn may_overrun(fault: &FaultRecord) -> bool {

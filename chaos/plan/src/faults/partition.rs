@@ -172,7 +172,12 @@ impl Strikes for Partition {
             _ => strike.cut(&links),
         }
         let all: Vec<String> = sides.iter().map(|side| names(side)).collect();
-        Struck { what: format!("{words}: {}", all.join(" | ")), victims, sides }
+        Struck {
+            what: format!("{words}: {}", all.join(" | ")),
+            victims,
+            sides,
+            ..Struck::default()
+        }
     }
 
     fn keys(&self) -> Option<Vec<String>> {

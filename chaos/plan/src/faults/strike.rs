@@ -12,6 +12,7 @@ use super::victims::names;
 use super::{Between, NodeSpec};
 use chaos_network::{LinkParams, Ppm};
 use chaos_node::{Nanos, NodeId, Rng};
+use chaos_property::{FaultDetail, Skipped};
 
 /// The state of the cluster when the nemesis acts.
 #[derive(Clone, Debug, Default)]
@@ -190,12 +191,22 @@ pub struct Struck {
     pub victims: Vec<NodeId>,
     /// For partitions, the nodes that stay together.
     pub sides: Vec<Vec<NodeId>>,
+    pub detail: FaultDetail,
 }
 
 impl Struck {
     pub(super) fn nodes(what: &str, victims: Vec<NodeId>) -> Struck {
         let what = format!("{what} {}", names(&victims)).trim_end().to_owned();
-        Struck { what, victims, sides: Vec::new() }
+        Struck { what, victims, ..Struck::default() }
+    }
+
+    /// A fault that was not injected, for this reason.
+    pub fn skipped(what: &str, reason: &str) -> Struck {
+        let mut struck = Struck { what: format!("{what}: {reason}"), ..Struck::default() };
+        let is_unsupported = super::unsupported::ALL.contains(&reason);
+        struck.detail.skipped =
+            Some(if is_unsupported { Skipped::Unsupported } else { Skipped::Refused });
+        struck
     }
 }
 
@@ -216,7 +227,7 @@ impl Strike<'_> {
         inject: impl FnOnce(&mut Self) -> Vec<NodeId>,
     ) -> Struck {
         match (self.limits)(trouble) {
-            Some(reason) => Struck::nodes(&super::refused(what, reason), Vec::new()),
+            Some(reason) => Struck::skipped(what, reason),
             None => Struck::nodes(what, inject(self)),
         }
     }
@@ -232,7 +243,7 @@ impl Strike<'_> {
         let links = between.links(self.nodes);
         let struck = between.record(what, &links);
         if let Some(reason) = (self.limits)(trouble) {
-            return Struck::nodes(&super::refused(&struck.what, reason), Vec::new());
+            return Struck::skipped(&struck.what, reason);
         }
         inject(self, &links);
         struck

@@ -52,20 +52,18 @@ pub struct Upgrade {
     pub rollback: bool,
 }
 
-const ROLL_BACK: &str = "roll back";
-
-/// Whether a recorded fault has returned a node to its old version.
-pub fn is_rollback(fault: &chaos_property::FaultRecord) -> bool {
-    fault.kind == KIND.name && fault.what.starts_with(ROLL_BACK)
-}
-
 impl Strikes for Upgrade {
     fn strike(&self, strike: &mut Strike<'_>) -> Struck {
         let done = &mut *strike.done;
         if self.rollback && strike.nodes.iter().all(|node| done.upgraded.contains(node)) {
             (done.upgraded, done.rolls_back) = (Vec::new(), !done.rolls_back);
         }
-        let what = if done.rolls_back { ROLL_BACK } else { "upgrade" };
-        Struck::nodes(what, strike.upgrade(self.stop))
+        let is_rollback = done.rolls_back;
+        let mut struck = Struck::nodes(
+            if is_rollback { "roll back" } else { "upgrade" },
+            strike.upgrade(self.stop),
+        );
+        struck.detail.is_rollback = is_rollback;
+        struck
     }
 }

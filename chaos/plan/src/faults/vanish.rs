@@ -40,8 +40,8 @@ pub struct Vanish {
 
 impl Strikes for Vanish {
     fn strike(&self, strike: &mut Strike<'_>) -> Struck {
-        let Struck { what, victims, .. } = strike.trouble(self.victims, Trouble::NoName, KIND.name);
-        Struck { what, victims: strike.kill(&victims), sides: Vec::new() }
+        let struck = strike.trouble(self.victims, Trouble::NoName, KIND.name);
+        Struck { victims: strike.kill(&struck.victims), ..struck }
     }
 
     fn keys(&self) -> Option<Vec<String>> {

@@ -5,10 +5,10 @@
 use super::script::Act;
 use super::{Ending, Moment, Plan, PlannedFault, PlannedOperation};
 use crate::faults::NodeSpec;
-use crate::faults::{before_drill, when_peer_is};
+use crate::faults::before_drill;
 use chaos_client::to_checker;
 use chaos_node::behaviour::Api;
-use chaos_node::{Nanos, NodeId, Value};
+use chaos_node::{Nanos, Value};
 use chaos_property::{Execution, Timeline};
 
 impl Plan {
@@ -44,13 +44,11 @@ impl Plan {
             let (fault, when) = match record.victims[..] {
                 [] => continue,
                 [node] => {
-                    // A record is public, and has no field for its point.
-                    let point =
-                        points.into_iter().find(|point| record.what.ends_with(&point.to_string()));
-                    let is_held = |peer: &NodeId| record.what.contains(&when_peer_is(*peer));
-                    let held = (1..=self.nodes).map(NodeId).find(is_held).unwrap_or(node);
-                    let when =
-                        point.map_or(Moment::Anytime, |point| Moment::Point { node: held, point });
+                    let held = record.detail.point.as_ref().and_then(|(node, class)| {
+                        let point = points.into_iter().find(|point| point.class() == *class)?;
+                        Some(Moment::Point { node: *node, point })
+                    });
+                    let when = held.unwrap_or_default();
                     (fault.aimed_at(node).unwrap_or(fault), when)
                 }
                 _ => (fault, Moment::Anytime),

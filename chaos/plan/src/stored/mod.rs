@@ -3,10 +3,12 @@
 //! Reading converts a file to today's types, and writing converts back. Fingerprints, shared snapshots and trace hashes
 //! depend on the exact bytes, so a stored field is never renamed or moved, and a new one is omitted while it has its default.
 
+mod faults;
 mod plan;
 mod rules;
 mod target;
 
+pub use faults::with_detail;
 pub use plan::PLAN_VERSION;
 pub use rules::Rules;
 pub(crate) use target::TargetFile;

@@ -191,18 +191,16 @@ impl Nemesis {
                 Edge::Due | Edge::Strike if self.is_cancelled => {}
                 Edge::Due if let Moment::Point { point, .. } = &self.faults[step.fault].when => {
                     let kind = self.faults[step.fault].fault.kind();
-                    let what = chaos_plan::faults::refused(kind, &format!("no thread was {point}"));
-                    self.record(step.fault, now, Struck { what, ..Struck::default() });
+                    let skipped = Struck::skipped(kind, &format!("no thread was {point}"));
+                    self.record(step.fault, now, skipped);
                     orders.push(Order::Arm { fault: step.fault });
                 }
                 // A backend that has injected it replaces this record.
                 Edge::Due if self.faults[step.fault].when == Moment::Startup => {
                     let kind = self.faults[step.fault].fault.kind();
-                    let what = chaos_plan::faults::refused(
-                        kind,
-                        chaos_plan::faults::unsupported::NO_STARTUP,
-                    );
-                    self.record(step.fault, now, Struck { what, ..Struck::default() });
+                    let skipped =
+                        Struck::skipped(kind, chaos_plan::faults::unsupported::NO_STARTUP);
+                    self.record(step.fault, now, skipped);
                 }
                 Edge::Due => match self.awaited(step.fault) {
                     Some(event) => self.wait(step.fault, event, now),
@@ -288,9 +286,8 @@ impl Nemesis {
         let is_quiet = now < self.quiet_until;
         if is_quiet {
             let kind = self.faults[fault].fault.kind();
-            let what =
-                chaos_plan::faults::refused(kind, "a program had called `ANTITHESIS_STOP_FAULTS`");
-            self.record(fault, now, Struck { what, ..Struck::default() });
+            let skipped = Struck::skipped(kind, "a program had called `ANTITHESIS_STOP_FAULTS`");
+            self.record(fault, now, skipped);
         }
         is_quiet
     }
@@ -350,11 +347,10 @@ impl Nemesis {
     /// The fault waits for its event. The record stays as it is if the event never happens.
     fn wait(&mut self, fault: usize, event: String, now: Nanos) {
         let kind = self.faults[fault].fault.kind();
-        let what =
-            chaos_plan::faults::refused(kind, &format!("waited in vain for the event `{event}`"));
+        let skipped = Struck::skipped(kind, &format!("waited in vain for the event `{event}`"));
         self.waiting.push((fault, event));
         self.update_ignored();
-        self.record(fault, now, Struck { what, ..Struck::default() });
+        self.record(fault, now, skipped);
     }
 
     fn strike(&mut self, fault: usize, now: Nanos, view: &View, orders: &mut Vec<Order>) {
@@ -385,11 +381,9 @@ impl Nemesis {
             orders,
         });
         if let Moment::Point { node, point } = &planned.when {
-            let place = if struck.victims == [*node] {
-                String::new()
-            } else {
-                chaos_plan::faults::when_peer_is(*node)
-            };
+            let place =
+                if struck.victims == [*node] { String::new() } else { format!(" when {node} is") };
+            struck.detail.point = Some((*node, point.class()));
             struck.what = format!("{}{place} {point}", struck.what);
         }
         self.record(fault, now, struck);
@@ -416,7 +410,7 @@ impl Nemesis {
     }
 
     fn record(&mut self, fault: usize, now: Nanos, struck: Struck) {
-        let Struck { what, victims, sides } = struck;
+        let Struck { what, victims, sides, detail } = struck;
         let record = FaultRecord {
             index: fault,
             kind: self.faults[fault].fault.kind().to_owned(),
@@ -424,10 +418,9 @@ impl Nemesis {
             applied: (!victims.is_empty()).then_some(now),
             victims,
             sides,
-            cut: Vec::new(),
             attempted: now,
-            ended: None,
-            effect: None,
+            detail,
+            ..FaultRecord::default()
         };
         self.records.insert(fault, record);
     }

@@ -34,8 +34,7 @@ impl Nemesis {
             cut: links.iter().map(|link| (link.from, link.to)).collect(),
             attempted: now,
             applied: Some(now),
-            ended: None,
-            effect: None,
+            ..FaultRecord::default()
         };
         self.records.insert(fault, record);
         orders

@@ -41,8 +41,9 @@ impl Faults {
             if let Some(reason) =
                 clocks.refusals.get(&record.index).filter(|_| !harm.contains_key(&record.index))
             {
-                (record.applied, record.what) =
-                    (None, chaos_plan::faults::refused(&record.what, reason));
+                let skipped = chaos_plan::faults::Struck::skipped(&record.what, reason);
+                (record.applied, record.what) = (None, skipped.what);
+                record.detail.skipped = skipped.detail.skipped;
             }
         }
         let mut records =

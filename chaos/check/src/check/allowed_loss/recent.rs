@@ -10,7 +10,7 @@ use chaos_checker::linearizable::rollback::{self, Crash, Explained};
 use chaos_client::INITIAL_STATE;
 use chaos_consensus::evidence::At;
 use chaos_node::{Nanos, NodeId, Observation};
-use chaos_plan::faults::{Outage, command, disk, idle, is_sudden_death, outage, refusal};
+use chaos_plan::faults::{Outage, command, disk, idle, is_sudden_death, outage};
 use chaos_plan::plan::{AllowedLoss, Plan};
 use chaos_property::{Execution, FaultRecord, Operation, Run, Verdict};
 use chaos_text::text::{bare, shortened};
@@ -176,7 +176,7 @@ fn of_store<'a>(plan: &Plan, execution: &'a Execution) -> Vec<&'a FaultRecord> {
 
 /// Whether it found its node dead or paused already. It then has no victim, but keeps that node so until its own end.
 fn prolongs(fault: &FaultRecord) -> bool {
-    fault.applied.is_none() && outage(fault).is_some() && refusal(fault).is_none()
+    fault.applied.is_none() && outage(fault).is_some() && fault.detail.skipped.is_none()
 }
 
 /// A node cannot flush or replicate while it or its peer is down, paused, cut off or without a disk. So the time of

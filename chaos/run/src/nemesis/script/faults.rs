@@ -61,7 +61,7 @@ impl Script {
         let mut orders = Vec::new();
         let mut force =
             |fault: Fault, what, victims: &[NodeId], effect: &dyn Fn(&mut Strike<'_>)| {
-                let struck = Struck { what, victims: victims.to_vec(), sides: Vec::new() };
+                let struck = Struck { what, victims: victims.to_vec(), ..Struck::default() };
                 orders.extend(nemesis.force(fault, struck, now, effect));
             };
         match act {

@@ -1,0 +1,64 @@
+//! `faults.jsonl` of earlier releases, which stated the details of a fault only in its description.
+
+use crate::faults::{http, unsupported, upgrade};
+use crate::plan::script::Act;
+use crate::plan::{IoPoint, Plan};
+use chaos_node::NodeId;
+use chaos_property::{FaultDetail, FaultRecord, Skipped};
+
+/// Gives a stored record the details that its description states, if it has none.
+pub fn with_detail(mut record: FaultRecord, plan: &Plan) -> FaultRecord {
+    let FaultRecord { what, kind, applied, victims, detail, .. } = &mut record;
+    if *detail != FaultDetail::default() {
+        return record;
+    }
+    if applied.is_none() && unsupported::ALL.iter().any(|reason| what.ends_with(reason)) {
+        detail.skipped = Some(Skipped::Unsupported);
+    } else if applied.is_none() && what.contains(": ") {
+        detail.skipped = Some(Skipped::Refused);
+    }
+    detail.is_rollback = kind == upgrade::KIND.name && what.starts_with("roll back");
+    if kind == http::KIND.name {
+        let mut numbers = what.split([' ', ',', ':']).filter_map(|word| word.parse().ok());
+        detail.status = numbers.find(|status| *status >= 400);
+    }
+    let peer = (1..=plan.nodes).map(NodeId).find(|peer| what.contains(&format!(" when {peer} is")));
+    let point = watched(plan).find(|point| what.ends_with(&point.to_string()));
+    detail.point = peer.or(victims.first().copied()).zip(point.map(IoPoint::class));
+    record
+}
+
+fn watched(plan: &Plan) -> impl Iterator<Item = &IoPoint> {
+    plan.script().iter().flat_map(|step| match &step.act {
+        Act::Watch { points, .. } => points.as_slice(),
+        _ => &[],
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testing::{fault, plan};
+
+    #[test]
+    fn the_details_of_an_old_record_follow_from_its_description() {
+        let detail = |kind, what: &str, is_applied: bool| {
+            let mut record =
+                FaultRecord { what: what.to_owned(), ..fault(kind, (1, 2), &[1], &[]) };
+            record.applied.take_if(|_| !is_applied);
+            with_detail(record, &plan()).detail
+        };
+        assert_eq!(detail("kill", "kill n1", true), FaultDetail::default());
+        assert_eq!(detail("kill", "kill", false).skipped, None);
+        assert_eq!(
+            detail("dns", "dns: only for unmodified programs", false).skipped,
+            Some(Skipped::Unsupported)
+        );
+        assert_eq!(
+            detail("kill", "kill: waited in vain for the event `a`", false).skipped,
+            Some(Skipped::Refused)
+        );
+        assert!(detail("upgrade", "roll back n1", true).is_rollback);
+        assert_eq!(detail("http", "http: 503, for requests from n1", true).status, Some(503));
+    }
+}
