@@ -131,3 +131,13 @@ fn an_upgrade_may_change_only_a_job_which_must_succeed() {
     let (_, ended) = upgrade_shop(&next("echo no such column; exit 3"), 1, 1);
     assert!(ended.words().contains("no such column"), "{ended}");
 }
+
+#[test(slow, needs(Kernel, Program(BUSYBOX)))]
+fn an_unchanged_job_runs_again_before_a_replaced_service() {
+    let (project, ended) =
+        upgrade_shop("services: { web: { environment: { VERSION: '2' } } }", 1, 0);
+    let verdict: serde_json::Value =
+        serde_json::from_str(&project.home.run_file("reports", "verdict.json")).unwrap();
+    let starts = [0, 1, 2].map(|node| verdict["nodes"][node]["starts"].as_u64());
+    assert_eq!(starts, [Some(2), Some(2), Some(1)], "{ended}");
+}

@@ -177,7 +177,9 @@ impl Software for Installed {
         let process = self.system.version()?;
         let path = self.programs.get(&process.program)?;
         // A server may ignore the flag, and serve.
-        let printed = Command::new("timeout")
+        let mut command = Command::new("timeout");
+        chaos_backend_sys::isolate::without_side_effects(&mut command);
+        let printed = command
             .args(["-sKILL", "5"])
             .arg(path)
             .args(&process.args)

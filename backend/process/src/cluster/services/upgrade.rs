@@ -2,7 +2,7 @@
 //!
 //! The nemesis replaces one service after the other, dependencies first. A replaced container gets its whole new
 //! definition, and starts when its `depends_on` holds. A changed job runs again once the services that it needs have their
-//! new version. A rollback does the same with the old file.
+//! new version. An unchanged job runs again if a replaced container waits for it. A rollback does the same with the old file.
 
 use super::Services;
 use super::inspect::service;
@@ -91,11 +91,14 @@ impl<'a> Progress<'a> {
         node.is_upgraded() != self.is_upgrade && service(node).has_two_versions()
     }
 
-    /// The same for a job that the nemesis leaves out.
+    /// Whether this is a job that the nemesis leaves out, and that has not run for the present version of the project.
     fn is_outdated_job(&self, node: &Node) -> bool {
         let server = self.context.site.spec.target.server();
-        self.is_outdated(node)
-            && server.is_some_and(|server| !server.exposes(node.id, upgrade::KIND.name))
+        let is_left_out = match service(node).has_two_versions() {
+            true => server.is_some_and(|server| !server.exposes(node.id, upgrade::KIND.name)),
+            false => service(node).baseline.is_job,
+        };
+        is_left_out && node.is_upgraded() != self.is_upgrade
     }
 
     /// A job that a container waits for is due in any case, so that the two cannot block each other.
@@ -105,10 +108,11 @@ impl<'a> Progress<'a> {
             waiting.flat_map(|node| self.ancestors(node)).any(|needed| needed.id == job.id)
         };
         let is_due = |job: &&'a Node| {
-            service(job).is_done
-                && self.is_outdated_job(job)
-                && (is_awaited(job)
-                    || !self.ancestors(job).iter().any(|node| self.is_outdated(node)))
+            let has_its_turn = || {
+                self.is_outdated(job)
+                    && !self.ancestors(job).iter().any(|node| self.is_outdated(node))
+            };
+            service(job).is_done && self.is_outdated_job(job) && (is_awaited(job) || has_its_turn())
         };
         self.nodes.iter().filter(is_due).map(|job| job.id).collect()
     }
