@@ -37,11 +37,10 @@ pub use simulation::{Simulation, sim};
 pub use {
     chaos_check::{check, finding, properties, story, testing},
     chaos_client as client,
+    chaos_logs::{crash_reports, election, stack_trace},
     chaos_network::{self as network, clock},
-    chaos_plan::{
-        crash_reports, diagnostic, election, facts, faults, interrupt, notation, plan, stack_trace,
-        stored, targets, vocabulary,
-    },
+    chaos_notation as notation,
+    chaos_plan::{diagnostic, facts, faults, interrupt, plan, targets, vocabulary},
     chaos_run::{driver, nemesis, world},
     chaos_text::{known_secrets, secret_names, secrets, text},
     chaos_workload as workload,

@@ -8,7 +8,8 @@ use std::path::{Path, PathBuf};
 /// From the bottom. A module may import those that precede it.
 const LAYERS: &str = "
     quantities interrupt names vocabulary property allowed_loss world_kind stage sample diagnostic
-    notation faults plan targets validation crash_reports election facts stack_trace
+    faults plan targets validation facts
+    crash_reports election stack_trace
     properties check finding story
     nemesis driver world
     experiment search shrink seeds simulation";
@@ -48,7 +49,7 @@ fn is_separator(character: char) -> bool {
 #[test]
 fn no_module_imports_upwards() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let crates = ["plan/src", "check/src", "run/src", "src"];
+    let crates = ["plan/src", "logs/src", "check/src", "run/src", "src"];
     let mut modules = Vec::from_iter(crates.iter().flat_map(|path| entries(&root.join(path))));
     modules.retain(|path| {
         !["lib", "testing", "tests"].iter().any(|name| path.file_stem().unwrap() == *name)

@@ -6,7 +6,7 @@
 use super::events;
 use super::symbols::Symbols;
 use chaos_backend_sys::process::has_close_range;
-use chaos_plan::notation::units::Bytes;
+use chaos_notation::units::Bytes;
 use nix::sys::resource::{RLIM_INFINITY, Resource, getrlimit, setrlimit};
 use std::env;
 use std::time::Duration;

@@ -1,7 +1,7 @@
 //! How much memory an exact run has, and how large its disks are. Only what is used costs something.
 
 use crate::container::Manifest;
-use chaos_plan::notation::units::Bytes;
+use chaos_notation::units::Bytes;
 use chaos_plan::plan::TargetPlan;
 
 const LEAST_MEMORY: u64 = 2 << 30;

@@ -6,21 +6,16 @@
 #![allow(missing_docs, reason = "only the other crates of chaos use it")]
 
 mod allowed_loss;
-pub mod crash_reports;
 pub mod diagnostic;
-pub mod election;
 pub mod facts;
 pub mod faults;
 pub mod interrupt;
 mod names;
-pub mod notation;
 pub mod plan;
 pub mod property;
 pub mod quantities;
 mod sample;
-pub mod stack_trace;
 mod stage;
-pub mod stored;
 pub mod targets;
 pub mod testing;
 pub mod validation;

@@ -2,13 +2,13 @@
 //! because users may edit them.
 
 use crate::faults::NodeSpec;
-use crate::notation::units::ValueSize;
 use crate::plan::script::{Act, MOST_STEPS, MOST_SUBMITTED, NodeRef};
 use crate::plan::{MOST_NODES, Moment, NO_MODEL, Plan, Timeouts};
 use crate::targets::{Subject, Targets};
 use chaos_checker::Kind;
 use chaos_client::padding;
 use chaos_node::{Nanos, NodeId};
+use chaos_notation::units::ValueSize;
 
 /// The longest time that a run may take.
 pub const MAX_DURATION: Nanos = Nanos::from_secs(24 * 3600);

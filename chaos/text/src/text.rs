@@ -2,6 +2,7 @@
 //!
 //! Whatever comes from a node, a client, a file or the command line is escaped before it is shown.
 
+use crate::escapes::without_escapes;
 use anstyle::{AnsiColor, Style};
 use chaos_checker::Value;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC};
@@ -171,6 +172,14 @@ impl Paint {
             true => format!("{style}{text}{style:#}"),
             false => text.to_owned(),
         }
+    }
+}
+
+/// Removes colour codes and all other escape sequences, and blanks at the end.
+pub fn without_colours(line: &str) -> Cow<'_, str> {
+    match without_escapes(line) {
+        Cow::Borrowed(plain) => plain.trim_end().into(),
+        Cow::Owned(plain) => plain.trim_end().to_owned().into(),
     }
 }
 

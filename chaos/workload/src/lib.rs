@@ -35,7 +35,7 @@ mod unchecked;
 mod variants;
 
 pub use baseline::VALUES_PER_OPERATION;
-pub use chaos_plan::notation::did_you_mean;
+pub use chaos_notation::did_you_mean;
 pub use chaos_plan::validation::MAX_DURATION;
 pub use commands::TemplateFile;
 pub use file::schema;

@@ -2,7 +2,7 @@
 
 use super::file::File;
 use chaos_node::APIS;
-use chaos_plan::notation::{Diagnostic, Document, Spanned, did_you_mean};
+use chaos_notation::{Diagnostic, Document, Spanned, did_you_mean};
 use chaos_plan::plan::own::{NO_API, OwnOperations, is_reserved};
 
 /// Names that are left out here are reported as unknown later.

@@ -4,7 +4,7 @@ use super::defaults::Defaults;
 use super::file::File;
 use chaos_check::check::PropertyExt;
 use chaos_node::Nanos;
-use chaos_plan::notation::units::Time;
+use chaos_notation::units::Time;
 use chaos_plan::plan::{Overtime, TargetPlan};
 
 pub(super) struct RecoveryTimes {

@@ -2,8 +2,8 @@
 
 use super::defaults::Defaults;
 use chaos_node::{ConfigError, KEY_VALUE, Nanos, Options, SUBMIT, Value};
-use chaos_plan::notation::units::{Bytes, OneOf, Time};
-use chaos_plan::notation::{Diagnostic, Document, Location, Spanned, Tree, did_you_mean};
+use chaos_notation::units::{Bytes, OneOf, Time};
+use chaos_notation::{Diagnostic, Document, Location, Spanned, Tree, did_you_mean};
 use chaos_plan::plan::System;
 use chaos_plan::plan::members::{FirstBoot, LocalPorts, NodeNames, Peers};
 use chaos_plan::plan::own::OwnOperations;

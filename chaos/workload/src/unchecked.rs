@@ -3,8 +3,8 @@
 use crate::Workload;
 use chaos_check::check::PropertyExt;
 use chaos_check::properties::overlap;
+use chaos_logs::election::{self, missing_evidence};
 use chaos_plan::diagnostic::Diagnostic;
-use chaos_plan::election::{self, missing_evidence};
 use chaos_plan::faults::Fault;
 use chaos_plan::plan::Property;
 use chaos_plan::plan::server::ServerPlan;

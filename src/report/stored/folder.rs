@@ -35,7 +35,7 @@ use chaos::facts::written::{self, Change, Content, Written};
 use chaos::facts::{Recorded, compat};
 use chaos::plan::Plan;
 use chaos::plan::by_session;
-use chaos::stored::{PLAN_VERSION, with_detail};
+use chaos::plan::stored::{PLAN_VERSION, with_detail};
 use chaos::story::Run;
 use chaos::text::one_line;
 use chaos::world::WorldKind;

@@ -4,7 +4,7 @@
 
 use super::events::TestEvent;
 use super::words::{LONGEST_MESSAGE, brief, number};
-use chaos_plan::stack_trace::{Frame, javascript_frame};
+use chaos_logs::stack_trace::{Frame, javascript_frame};
 
 #[derive(Default)]
 pub(super) struct Thrown {

@@ -40,10 +40,11 @@ pub use go::without_framing;
 pub use packages::{PACKAGE_HEADING, target};
 pub use results::Unfinished;
 
+use chaos_logs::crash_reports::{CrashScanner, Report};
 use chaos_node::Nanos;
-use chaos_plan::crash_reports::{CrashScanner, Report, without_colours};
 use chaos_plan::facts::notes::{TestResult, flaw};
 use chaos_plan::plan::LoggedCrashes;
+use chaos_text::text::without_colours;
 use events::{Evidence, TestEvent};
 use results::{Case, Results};
 use serde::Deserialize;

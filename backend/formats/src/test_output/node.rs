@@ -8,8 +8,8 @@ use super::javascript::Thrown;
 use super::results::{MOST_RUNNING, Results};
 use super::scope::{Namesakes, Outline, Scope};
 use super::words::{before_time, number};
+use chaos_logs::stack_trace::{Frame, javascript_frame};
 use chaos_plan::facts::notes::TestOutcome::{Passed, Skipped};
-use chaos_plan::stack_trace::{Frame, javascript_frame};
 
 /// Follows the result of a test with `expectFailure`. That result is already inverted.
 const EXPECTED_FAILURE: &str = " # EXPECTED FAILURE";

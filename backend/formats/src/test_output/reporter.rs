@@ -5,8 +5,8 @@ use super::events::{Evidence, TestEvent};
 use super::javascript::located;
 use super::scope::Scope;
 use super::words::seconds;
-use chaos_plan::crash_reports::without_colours;
 use chaos_plan::facts::notes::TestOutcome;
+use chaos_text::text::without_colours;
 use serde::Deserialize;
 
 /// Without a name, the start or the end of the runner. Without an outcome, the start of a test.

@@ -4,8 +4,8 @@ use super::Reader;
 use super::events::TestEvent;
 use super::results::Results;
 use super::words::number;
+use chaos_logs::stack_trace::{Frame, python_frame};
 use chaos_plan::facts::notes::TestOutcome::{Passed, Skipped};
-use chaos_plan::stack_trace::{Frame, python_frame};
 
 /// Python prints one of these between the tracebacks of chained exceptions.
 const CHAINS: [&str; 2] = ["During handling of the above exception", "The above exception was"];

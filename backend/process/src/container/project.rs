@@ -2,8 +2,8 @@
 
 use crate::compose::{self, Condition, Project, Selection, Service};
 use chaos_node::Nanos;
+use chaos_notation::did_you_mean;
 use chaos_plan::faults::{Kind, upgrade};
-use chaos_plan::notation::did_you_mean;
 use chaos_plan::plan::MOST_NODES;
 use chaos_plan::plan::server::{ComposePlan, Mistake, PublishedPort, RolePlan};
 use chaos_plan::targets;

@@ -3,7 +3,7 @@
 use super::ImageError;
 use super::digest::Digest;
 use super::reference::Reference;
-use chaos_plan::crash_reports::without_colours;
+use chaos_text::text::without_colours;
 use std::collections::VecDeque;
 use std::ffi::{OsStr, OsString};
 use std::fmt;

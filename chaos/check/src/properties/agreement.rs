@@ -3,8 +3,8 @@
 //! one that does.
 
 use super::settled;
+use chaos_logs::election::STEADY;
 use chaos_node::{NodeId, Observation};
-use chaos_plan::election::STEADY;
 use chaos_plan::facts::probe::{Samples, Stage};
 use chaos_plan::facts::{RecordedRun, compat};
 use chaos_property::{Definition, Fact, Traced, Verdict};

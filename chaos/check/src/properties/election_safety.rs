@@ -6,8 +6,8 @@
 //!
 //! Term 0 means that a system has no terms, or does not report them. A server that states it has a note besides.
 
+use chaos_logs::election::{AMBIGUOUS_TERM, TERM_ZERO};
 use chaos_node::{Observation, Role};
-use chaos_plan::election::{AMBIGUOUS_TERM, TERM_ZERO};
 use chaos_property::{Definition, Fact, RoleSpan, Run, Timeline, Traced, Verdict};
 use std::collections::BTreeMap;
 

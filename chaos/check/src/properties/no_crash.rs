@@ -1,12 +1,12 @@
 //! No node crashes. A node that panics because it finds its own state broken is a finding. Nodes
-//! that the tester kills do not count. A crash that a running node [logs](chaos_plan::crash_reports) does.
+//! that the tester kills do not count. A crash that a running node [logs](chaos_logs::crash_reports) does.
 
+use chaos_logs::crash_reports::{OOM_KILLED, Report, STILL_RUNNING};
+use chaos_logs::stack_trace::CrashCause;
 use chaos_node::NodeId;
-use chaos_plan::crash_reports::{OOM_KILLED, Report, STILL_RUNNING};
 use chaos_plan::facts::probe::{Samples, Stage};
 use chaos_plan::facts::{Recorded, RecordedRun, compat};
 use chaos_plan::plan::Plan;
-use chaos_plan::stack_trace::CrashCause;
 use chaos_property::{Crash, Definition, Evidence, Fact, NodeRecord, Verdict};
 use chaos_text::text::shortened;
 

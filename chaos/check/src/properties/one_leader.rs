@@ -9,8 +9,8 @@
 use super::overlap::{self, Overlap};
 use chaos_checker::Value;
 use chaos_consensus::evidence::At;
+use chaos_logs::election::DOUBTFUL_CLAIM;
 use chaos_node::{Nanos, NodeId};
-use chaos_plan::election::DOUBTFUL_CLAIM;
 use chaos_plan::plan::server::ServerPlan;
 use chaos_property::{Definition, Fact, Operation, Run, Timeline, Verdict};
 use std::collections::BTreeMap;

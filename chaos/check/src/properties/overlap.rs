@@ -4,11 +4,11 @@
 //! count while it does not respond to `status`, or after the process that logged its election may have exited.
 
 use super::connections::{Connections, Span};
-use chaos_node::{Nanos, NodeId, Observation, Role};
-use chaos_plan::election::{
+use chaos_logs::election::{
     CLAIM_DOUBTED, CLAIM_SETTLED, STATUS_LOST, STATUS_RESTORED, STATUS_TIMEOUT, STEADY,
     presumes_leaders,
 };
+use chaos_node::{Nanos, NodeId, Observation, Role};
 use chaos_plan::faults::outage;
 use chaos_plan::plan::server::ServerPlan;
 use chaos_property::Run;

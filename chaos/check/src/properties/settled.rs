@@ -3,10 +3,10 @@
 
 use super::overlap::doubted;
 use chaos_consensus::evidence::Said;
-use chaos_node::{Nanos, NodeId, Observation, Role};
-use chaos_plan::election::{
+use chaos_logs::election::{
     DOUBTFUL_CLAIM, STATUS_LOST, STATUS_RESTORED, UNKNOWN_LEADER, unknown_leader,
 };
+use chaos_node::{Nanos, NodeId, Observation, Role};
 use chaos_plan::facts::RecordedRun;
 use chaos_plan::facts::probe::{Samples, Stage};
 use chaos_property::{Fact, OutageKind, RoleSpan};

@@ -3,8 +3,8 @@
 
 use super::settled;
 use chaos_consensus::evidence::{At, named};
+use chaos_logs::election::presumes_leaders;
 use chaos_node::{NodeId, Role};
-use chaos_plan::election::presumes_leaders;
 use chaos_plan::facts::{RecordedRun, compat};
 use chaos_plan::plan::{Plan, Property};
 use chaos_property::{Definition, Fact, RoleSpan, Verdict};

@@ -2,9 +2,9 @@
 
 use super::words::span;
 use chaos_node::Nanos;
+use chaos_notation::units::ValueSize;
 use chaos_plan::facts::Recorded;
 use chaos_plan::facts::machine_log::{Event, EventKind, FileMoment, MachineLog};
-use chaos_plan::notation::units::ValueSize;
 use chaos_plan::plan::script::Act;
 use chaos_plan::plan::{Date, Dimension, Machine, Moment, Plan, PlanKind, PlannedFault};
 use chaos_property::Execution;

@@ -2,8 +2,8 @@ use crate::check::PropertyExt;
 use crate::check::Status;
 use crate::testing::{Trace, invalid, is_unknown, is_valid, judge, plan};
 use chaos_checker::Budget;
+use chaos_logs::election::{Observer, Rules, missing_evidence, properties};
 use chaos_node::{NodeId, Observation, Role};
-use chaos_plan::election::{Observer, Rules, missing_evidence, properties};
 use chaos_plan::plan::Property;
 use chaos_plan::plan::members::Directory;
 use chaos_plan::plan::server::ServerPlan;
@@ -82,7 +82,7 @@ fn the_error_says_which_patterns_matched() {
 #[test]
 fn an_unknown_name_decides_nothing() {
     let verdict = check(Property::AGREEMENT, LOG, &[(2, "I lead"), (1, "I follow 2")]);
-    is_unknown(&verdict, &chaos_plan::election::unknown_leader(NodeId(1), "2"));
+    is_unknown(&verdict, &chaos_logs::election::unknown_leader(NodeId(1), "2"));
 }
 
 #[test]

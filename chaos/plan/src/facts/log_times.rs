@@ -3,10 +3,10 @@
 //! The log itself stays plain text. Its times are a fact of the run, and count lines from the end, because a long log
 //! loses its beginning. A time is that at which chaos read the line, so output that a program buffers is late.
 
-use crate::crash_reports::without_colours;
 use crate::facts::{Payload, Recorded};
 use chaos_node::{Nanos, NodeId, Observation};
 use chaos_property::Traced;
+use chaos_text::text::without_colours;
 use serde::{Deserialize, Serialize};
 use std::iter::repeat_n;
 

@@ -4,8 +4,8 @@ use super::source::{Reader, Victim};
 use super::strike::{Link, Struck};
 use super::victims::{NodeSpec, names};
 use crate::names::Names;
-use crate::notation::{Diagnostic, Spanned};
 use chaos_node::NodeId;
+use chaos_notation::{Diagnostic, Spanned};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 

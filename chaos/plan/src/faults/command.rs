@@ -7,9 +7,9 @@
 use super::source::{Draw, Keys, Reader, Victims, keys, one_of};
 use super::strike::{Strike, Struck, Trouble};
 use super::{Kind, NodeSpec, Strikes};
-use crate::notation::units::Time;
-use crate::notation::{Diagnostic, Spanned};
 use chaos_node::Nanos;
+use chaos_notation::units::Time;
+use chaos_notation::{Diagnostic, Spanned};
 use chaos_text::text::{one_line, shortened};
 use serde::{Deserialize, Serialize};
 

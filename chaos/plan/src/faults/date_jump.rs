@@ -6,9 +6,9 @@
 use super::source::{Draw, Keys, Reader, keys};
 use super::strike::{Order, Strike, Struck, Trouble};
 use super::{Fault, Kind, Strikes};
-use crate::notation::units::Time;
-use crate::notation::{Diagnostic, Spanned};
 use chaos_node::Nanos;
+use chaos_notation::units::Time;
+use chaos_notation::{Diagnostic, Spanned};
 use serde::{Deserialize, Serialize};
 
 pub(super) const KIND: Kind = Kind {

@@ -10,10 +10,10 @@
 use super::source::{Draw, Keys, Reader, Victims, keys, one_of};
 use super::strike::{Strike, Struck, Trouble};
 use super::{Kind, NodeSpec, Strikes};
-use crate::notation::Diagnostic;
-use crate::notation::units::Time;
-use crate::notation::{Location, Spanned};
 use chaos_node::Nanos;
+use chaos_notation::Diagnostic;
+use chaos_notation::units::Time;
+use chaos_notation::{Location, Spanned};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::fmt;

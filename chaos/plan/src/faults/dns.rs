@@ -6,7 +6,7 @@
 use super::source::{Draw, Keys, Reader, Victims, keys, one_of};
 use super::strike::{Strike, Struck, Trouble};
 use super::{Kind, NodeSpec, Strikes};
-use crate::notation::{Diagnostic, Spanned};
+use chaos_notation::{Diagnostic, Spanned};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

@@ -9,10 +9,10 @@
 use super::source::{Draw, Keys, Reader, keys, one_of};
 use super::strike::{Strike, Struck, Tampering, Trouble};
 use super::{Between, Fault, Kind, Strikes};
-use crate::notation::units::{Percent, Time};
-use crate::notation::{Diagnostic, Spanned};
 use chaos_network::{Delay, Ppm};
 use chaos_node::Nanos;
+use chaos_notation::units::{Percent, Time};
+use chaos_notation::{Diagnostic, Spanned};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::fmt;

@@ -6,9 +6,9 @@
 use super::source::{Draw, Keys, Reader, Timing};
 use super::strike::{Strike, Struck, Trouble};
 use super::{Fault, Kind, Strikes, When};
-use crate::notation::units::Time;
-use crate::notation::{Diagnostic, Spanned};
 use chaos_node::Nanos;
+use chaos_notation::units::Time;
+use chaos_notation::{Diagnostic, Spanned};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

@@ -6,10 +6,10 @@
 use super::source::{Draw, Keys, Reader, keys};
 use super::strike::{Link, Strike, Struck};
 use super::{Between, Fault, Kind, Strikes};
-use crate::notation::units::{Bandwidth, Percent, Time};
-use crate::notation::{Diagnostic, LinksFile};
 use chaos_network::{Delay, LinkParams, Ppm};
 use chaos_node::Nanos;
+use chaos_notation::units::{Bandwidth, Percent, Time};
+use chaos_notation::{Diagnostic, LinksFile};
 use serde::{Deserialize, Serialize};
 use std::num::NonZeroU64;
 

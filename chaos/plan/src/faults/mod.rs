@@ -59,9 +59,9 @@ pub use victims::NodeSpec;
 pub use victims::names;
 
 use crate::names::Names;
-use crate::notation::{Diagnostic, flow_mapping};
 use chaos_network::Delay;
 use chaos_node::{Nanos, NodeId};
+use chaos_notation::{Diagnostic, flow_mapping};
 use chaos_property::Execution;
 use chaos_property::FaultRecord;
 use schemars::JsonSchema;

@@ -7,10 +7,10 @@ use super::source::{Draw, Keys, Reader, keys, one_of};
 use super::strike::{Link, Strike, Struck};
 use super::victims::{names, some};
 use super::{Between, Fault, Kind, Strikes};
-use crate::notation::Diagnostic;
-use crate::notation::Spanned;
 use chaos_network::{LinkParams, Ppm};
 use chaos_node::{NodeId, Rng};
+use chaos_notation::Diagnostic;
+use chaos_notation::Spanned;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

@@ -9,8 +9,8 @@
 use super::source::{Draw, Keys, Reader, Victims, keys, one_of};
 use super::strike::{Strike, Struck};
 use super::{Fault, Kind, NodeSpec, Outage, Strikes};
-use crate::notation::Diagnostic;
 use chaos_node::Rng;
+use chaos_notation::Diagnostic;
 use serde::{Deserialize, Serialize};
 
 pub const KIND: Kind = Kind {

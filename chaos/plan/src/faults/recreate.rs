@@ -8,9 +8,9 @@ use super::source::{Draw, Keys, Reader, Victims, keys, one_of};
 use super::strike::{Order, Strike, Struck, Trouble};
 use super::terminate::Stop;
 use super::{Kind, NodeSpec, Outage, Strikes};
-use crate::notation::units::Time;
-use crate::notation::{Diagnostic, Location, Spanned};
 use chaos_node::Nanos;
+use chaos_notation::units::Time;
+use chaos_notation::{Diagnostic, Location, Spanned};
 use serde::{Deserialize, Serialize};
 
 pub const KIND: Kind = Kind {

@@ -9,9 +9,9 @@
 use super::source::{Draw, Keys, Reader, Victims, keys, one_of};
 use super::strike::{Link, Strike, Struck, Tampering, Trouble};
 use super::{Between, Kind, NodeSpec, Strikes};
-use crate::notation::Diagnostic;
-use crate::notation::units::Percent;
 use chaos_network::Ppm;
+use chaos_notation::Diagnostic;
+use chaos_notation::units::Percent;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

@@ -6,9 +6,9 @@
 use super::source::{Draw, Keys, Reader, Victims, keys, one_of};
 use super::strike::{Strike, Struck, Trouble};
 use super::{Kind, NodeSpec, Strikes};
-use crate::notation::Diagnostic;
-use crate::notation::units::Time;
 use chaos_node::Nanos;
+use chaos_notation::Diagnostic;
+use chaos_notation::units::Time;
 use serde::{Deserialize, Serialize};
 
 pub const KIND: Kind = Kind {

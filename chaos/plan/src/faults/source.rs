@@ -2,10 +2,10 @@
 
 use super::{DefaultFaults, Fault, FaultFile, NodeSpec};
 use crate::names::Names;
-use crate::notation::units::Time;
-use crate::notation::{Diagnostic, Document};
-use crate::notation::{Location, Spanned};
 use chaos_node::{Nanos, Rng};
+use chaos_notation::units::Time;
+use chaos_notation::{Diagnostic, Document};
+use chaos_notation::{Location, Spanned};
 use std::fmt;
 use std::sync::Arc;
 
@@ -123,9 +123,9 @@ macro_rules! keys {
                 /// Affects only links between two victims, such as `[web, db]`.
                 between: Option<$crate::faults::source::Victims>,
                 /// Affects only traffic from this victim.
-                from: Option<$crate::notation::Spanned<$crate::faults::source::Victim>>,
+                from: Option<chaos_notation::Spanned<$crate::faults::source::Victim>>,
                 /// Affects only traffic to this victim.
-                to: Option<$crate::notation::Spanned<$crate::faults::source::Victim>>,
+                to: Option<chaos_notation::Spanned<$crate::faults::source::Victim>>,
             }
         }
 
@@ -133,7 +133,7 @@ macro_rules! keys {
             fn between(
                 &self,
                 reader: &$crate::faults::Reader<'_>,
-            ) -> Result<Option<$crate::faults::Between>, $crate::notation::Diagnostic> {
+            ) -> Result<Option<$crate::faults::Between>, chaos_notation::Diagnostic> {
                 let ends = [self.from.as_ref(), self.to.as_ref()];
                 $crate::faults::Between::read(reader, self.between.as_ref().map(|it| &it.value[..]), ends)
             }
@@ -153,9 +153,9 @@ macro_rules! keys {
             when: Option<$crate::faults::When>,
             /// The mean time between two injections: 800ms by default. Containers quadruple the defaults of `every` and
             /// `lasts`.
-            every: Option<$crate::notation::Spanned<$crate::notation::units::Time>>,
+            every: Option<chaos_notation::Spanned<chaos_notation::units::Time>>,
             #[doc = concat!("The mean duration: ", $lasts, "ms by default.")]
-            lasts: Option<$crate::notation::units::Time>,
+            lasts: Option<chaos_notation::units::Time>,
         }
 
         impl $name {

@@ -6,9 +6,9 @@
 use super::source::{Draw, Keys, Reader, keys};
 use super::strike::{Link, Strike, Struck, Tampering, Trouble};
 use super::{Between, Kind, Strikes};
-use crate::notation::Diagnostic;
-use crate::notation::units::Percent;
 use chaos_network::Ppm;
+use chaos_notation::Diagnostic;
+use chaos_notation::units::Percent;
 use serde::{Deserialize, Serialize};
 
 pub const KIND: Kind =

@@ -7,9 +7,9 @@
 use super::source::{Draw, Keys, Reader, Victims, keys, one_of};
 use super::strike::{Strike, Struck, Trouble};
 use super::{Kind, NodeSpec, Outage, Strikes};
-use crate::notation::Diagnostic;
-use crate::notation::units::Time;
 use chaos_node::Nanos;
+use chaos_notation::Diagnostic;
+use chaos_notation::units::Time;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

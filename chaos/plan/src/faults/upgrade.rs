@@ -9,8 +9,8 @@ use super::source::{Draw, Keys, Reader, keys};
 use super::strike::{Strike, Struck};
 use super::terminate::{Signal, Stop};
 use super::{Kind, Outage, Strikes};
-use crate::notation::Diagnostic;
-use crate::notation::units::Time;
+use chaos_notation::Diagnostic;
+use chaos_notation::units::Time;
 use serde::{Deserialize, Serialize};
 
 pub const KIND: Kind = Kind {

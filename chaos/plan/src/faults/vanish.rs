@@ -8,7 +8,7 @@ use super::kill::Kill;
 use super::source::{Draw, Keys, Reader, Victims, keys, one_of};
 use super::strike::{Strike, Struck, Trouble};
 use super::{Fault, Kind, NodeSpec, Outage, Strikes};
-use crate::notation::Diagnostic;
+use chaos_notation::Diagnostic;
 use serde::{Deserialize, Serialize};
 
 pub const KIND: Kind = Kind {

@@ -1,7 +1,7 @@
 //! Rules that choose nodes: `one`, `minority`, `majority`, `all`, `leader`, or a name such as `n2`.
 
-use crate::notation::units::string_schema;
 use chaos_node::{NodeId, Rng};
+use chaos_notation::string_schema;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::fmt;

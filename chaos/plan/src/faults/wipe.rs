@@ -5,7 +5,7 @@
 use super::source::{Draw, Keys, Reader, Victims, keys, one_of};
 use super::strike::{Order, Strike, Struck};
 use super::{Kind, NodeSpec, Outage, Strikes};
-use crate::notation::Diagnostic;
+use chaos_notation::Diagnostic;
 use serde::{Deserialize, Serialize};
 
 pub const KIND: Kind = Kind {

@@ -2,8 +2,8 @@
 
 use super::http::names;
 use super::server::ServerPlan;
-use crate::notation::unknown;
 use chaos_node::NodeId;
+use chaos_notation::unknown;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::net::Ipv4Addr;

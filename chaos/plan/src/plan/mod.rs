@@ -2,7 +2,7 @@
 //!
 //! A plan is plain data that can be printed, edited, replayed and shrunk. Some things cannot be decided in advance, such as
 //! which node leads when a fault is injected. For those the plan has a rule and a random seed of its own, so that removing
-//! one fault changes no other. [`crate::stored`] converts a plan from and to its file.
+//! one fault changes no other. [`stored`] converts a plan from and to its file.
 
 mod baseline;
 mod boot;
@@ -32,6 +32,7 @@ pub mod script;
 pub mod server;
 pub mod setup;
 mod size;
+pub mod stored;
 mod target;
 pub mod template;
 mod timetable;
@@ -42,7 +43,6 @@ use chaos_node::Nanos;
 pub use crate::allowed_loss::AllowedLoss;
 pub use crate::names::Names;
 pub use crate::property::Property;
-pub use crate::stored::Rules;
 pub use baseline::Baseline;
 pub use boot::{Boot, Disks};
 pub use chaos_client::{PlannedOperation, Timeouts};
@@ -63,6 +63,7 @@ pub use point::{Io, IoPoint};
 pub use refusals::{Claim, Refusals};
 pub use schedule::{Ending, Faults, Moment, PlannedFault, Schedule, Silence, Start};
 pub use size::Size;
+pub use stored::Rules;
 pub use target::{System, TargetKind, TargetPlan};
 pub use wait::{Overtime, Wait};
 

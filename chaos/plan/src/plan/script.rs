@@ -2,9 +2,9 @@
 
 use super::{ClientPlan, IoPoint, Plan, PlannedOperation};
 use crate::faults::{Fault, NodeSpec, kill, links, partition};
-use crate::notation::units::string_schema;
 use chaos_network::LinkParams;
 use chaos_node::{Nanos, Op};
+use chaos_notation::string_schema;
 use chaos_property::FaultRecord;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};

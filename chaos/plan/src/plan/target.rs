@@ -2,10 +2,10 @@
 
 use super::lookup::needs_handle;
 use super::server::{ClientRules, ServerPlan};
+use super::stored::TargetFile;
 use super::template::TestPlan;
 use crate::faults::NodeSpec;
 use crate::names::Names;
-use crate::stored::TargetFile;
 use crate::vocabulary::Vocabulary;
 use chaos_node::behaviour::RELEASE;
 use chaos_node::{KAFKA, NodeConfig, NodeId, Options};

@@ -83,7 +83,7 @@ impl Driver<'_> {
         let tasks = [
             Some(Task::Interrupt),
             awaits_services.then_some(Task::Sample(Stage::Services)),
-            chaos_plan::election::is_awaited(self.plan).then_some(Task::Sample(Stage::Election)),
+            chaos_logs::election::is_awaited(self.plan).then_some(Task::Sample(Stage::Election)),
             Some(Task::Run(CommandKind::Eventually)),
             Some(Task::Run(CommandKind::Finally)),
             has_suite.then_some(Task::Sample(Stage::Suite)),

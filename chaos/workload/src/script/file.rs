@@ -1,9 +1,9 @@
 //! The steps as a workload file has them. Their documentation is the schema.
 
 use chaos_node::Value;
+use chaos_notation::units::{Percent, Time};
+use chaos_notation::{LinksFile, Spanned};
 use chaos_plan::faults::FaultFile;
-use chaos_plan::notation::units::{Percent, Time};
-use chaos_plan::notation::{LinksFile, Spanned};
 use chaos_plan::plan::script::NodeRef;
 use schemars::JsonSchema;
 use serde::Deserialize;

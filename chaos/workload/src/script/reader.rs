@@ -3,8 +3,8 @@
 use super::file::{AwaitFile, ConditionFile, InjectFile, SendFile, StepFile, Steps, WatchFile};
 use super::{ClientApi, Part};
 use chaos_node::NodeId;
+use chaos_notation::{Diagnostic, Document, Spanned};
 use chaos_plan::faults::{self, NodeSpec};
-use chaos_plan::notation::{Diagnostic, Document, Spanned};
 use chaos_plan::plan::IoPoint;
 use chaos_plan::plan::script::{
     Act, Condition, MOST_STEPS, MOST_SUBMITTED, NodeRef, ScriptStep, Selection, default_within,

@@ -4,7 +4,7 @@ use super::Part;
 use super::file::SendFile;
 use crate::baseline::VALUES_PER_OPERATION;
 use chaos_node::{Operation, Rng, Value, Values};
-use chaos_plan::notation::{Diagnostic, Document, Spanned};
+use chaos_notation::{Diagnostic, Document, Spanned};
 use chaos_plan::plan::Faults;
 use chaos_plan::plan::Plan;
 

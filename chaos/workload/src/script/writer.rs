@@ -2,10 +2,10 @@
 
 use crate::MAX_DURATION;
 use chaos_node::{Nanos, Op, Value};
+use chaos_notation::flow_mapping;
+use chaos_notation::units::ValueSize;
 use chaos_plan::faults::partition::Partition;
 use chaos_plan::faults::{Fault, NodeSpec};
-use chaos_plan::notation::flow_mapping;
-use chaos_plan::notation::units::ValueSize;
 use chaos_plan::plan::script::{Act, Condition, NodeRef, ScriptStep, default_within};
 use chaos_plan::plan::{Names, Plan};
 use serde_json::json;

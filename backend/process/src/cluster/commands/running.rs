@@ -5,8 +5,8 @@ use super::time_limit::TimeLimit;
 use crate::NodeProcess;
 use crate::container::runtime::NOT_STARTED;
 use crate::test_output::{Diagnosis, TestScanner, Unfinished, without_framing};
+use chaos_logs::crash_reports::Report;
 use chaos_node::Nanos;
-use chaos_plan::crash_reports::Report;
 use chaos_plan::facts::notes::{
     CommandEnd, CommandFailure, CommandResult, TestOutcome, TestResult,
 };

@@ -3,8 +3,8 @@
 use crate::cluster::nodes::Node;
 use crate::launcher::{Launcher, Site, on_host};
 use crate::{Kind, NodeProcess};
+use chaos_logs::crash_reports::Report;
 use chaos_node::{Nanos, NodeId};
-use chaos_plan::crash_reports::Report;
 use chaos_plan::faults::command::{Command, NO_HEAL_IN_CONTAINERS, Stage};
 use chaos_text::text::shortened;
 use std::collections::VecDeque;

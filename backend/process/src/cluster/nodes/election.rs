@@ -3,8 +3,8 @@
 use super::claim::Claimants;
 use crate::cluster::context::{Context, Event};
 use chaos_connection::http::{Answer, Connection, Method};
+use chaos_logs::election::{Observer, Rules, STATUS_TIMEOUT};
 use chaos_node::NodeId;
-use chaos_plan::election::{Observer, Rules, STATUS_TIMEOUT};
 use chaos_plan::plan::members::Directory;
 use std::cell::Cell;
 use std::collections::BTreeMap;

@@ -1,7 +1,7 @@
 //! The log of a node: its end, the times of its lines, and the lines that an invariant forbids.
 
+use chaos_logs::crash_reports::matching_form;
 use chaos_node::Nanos;
-use chaos_plan::crash_reports::matching_form;
 use chaos_plan::facts::log_times::LogTimes;
 use chaos_plan::plan::ClusterSpec;
 use regex_lite::Regex;

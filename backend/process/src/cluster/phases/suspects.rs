@@ -2,10 +2,11 @@
 
 use crate::cluster::nodes::Node;
 use crate::cluster::state::Cluster;
+use chaos_logs::crash_reports::{STILL_RUNNING, first_error};
 use chaos_node::Nanos;
-use chaos_plan::crash_reports::{STILL_RUNNING, first_error, without_colours};
 use chaos_plan::diagnostic::Diagnostic;
 use chaos_run::driver::Driver;
+use chaos_text::text::without_colours;
 
 /// How many lines of a log are quoted. Lines stay whole, because a part of a secret would not be recognized and hidden.
 const LINES: usize = 2;

@@ -10,8 +10,8 @@ use crate::container::Limits;
 use crate::container::cgroup::Used;
 use crate::family::family;
 use crate::stat::{cpu_with_children, proportional_memory, resident_memory};
+use chaos_logs::crash_reports::OOM_KILLED;
 use chaos_node::Nanos;
-use chaos_plan::crash_reports::OOM_KILLED;
 use chaos_property::Crash;
 
 const MEMORY_INTERVAL: Nanos = Nanos::from_millis(200);

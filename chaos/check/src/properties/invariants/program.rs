@@ -1,7 +1,7 @@
 //! Runs the `check` program of an invariant on the host, after a run in any world.
 
 use chaos_checker::Event;
-use chaos_plan::crash_reports::Report;
+use chaos_logs::crash_reports::Report;
 use chaos_property::Run;
 use chaos_text::text::shortened;
 use std::collections::BTreeSet;

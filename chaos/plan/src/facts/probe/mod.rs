@@ -109,7 +109,7 @@ pub struct Samples {
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub unfinished: BTreeSet<NodeId>,
     /// How many writes it sent after the faults, up to the last that succeeded. The history may lack them.
-    #[serde(default, skip_serializing_if = "crate::stored::is_default")]
+    #[serde(default, skip_serializing_if = "crate::plan::stored::is_default")]
     pub writes: u32,
 }
 

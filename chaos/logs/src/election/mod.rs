@@ -10,9 +10,9 @@ mod rules;
 pub use observer::Observer;
 pub use rules::{Report, Rules};
 
-use crate::plan::server::ServerPlan;
-use crate::plan::{Plan, Property};
 use chaos_node::{Nanos, NodeId};
+use chaos_plan::plan::server::ServerPlan;
+use chaos_plan::plan::{Plan, Property};
 
 /// How long an outcome must hold, because a node that has just returned may still challenge it.
 pub const STEADY: Nanos = Nanos::from_secs(1);

@@ -8,10 +8,10 @@ use super::{
     AMBIGUOUS_TERM, CLAIM_DOUBTED, CLAIM_SETTLED, Report, STATUS_LOST, STATUS_RESTORED, TERM_ZERO,
     UNKNOWN_LEADER, unknown_leader,
 };
-use crate::plan::Property;
-use crate::plan::members::Directory;
-use crate::plan::server::ServerPlan;
 use chaos_node::{NodeId, Observation, Role};
+use chaos_plan::plan::Property;
+use chaos_plan::plan::members::Directory;
+use chaos_plan::plan::server::ServerPlan;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The characters of an unknown name that are kept.

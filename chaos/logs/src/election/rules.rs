@@ -1,7 +1,7 @@
 //! Reads what a node says about the election.
 
-use crate::crash_reports::without_colours;
-use crate::plan::server::{Mistake, ServerPlan, StatusRequest};
+use chaos_plan::plan::server::{Mistake, ServerPlan, StatusRequest};
+use chaos_text::text::without_colours;
 use regex_lite::{Captures, Regex};
 use serde_json::Value;
 

@@ -155,6 +155,7 @@ fn parse_percent(text: &str) -> Option<Ppm> {
 }
 
 /// Implements `JsonSchema` for a type that is written as a string.
+#[macro_export]
 macro_rules! string_schema {
     ($type:ident, $pattern:literal, $description:literal) => {
         impl schemars::JsonSchema for $type {
@@ -167,7 +168,6 @@ macro_rules! string_schema {
         }
     };
 }
-pub(crate) use string_schema;
 
 string_schema!(Time, r"^[0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h)$", "a span of time: 200ms, 1.5s, 2m");
 string_schema!(Rate, r"^[0-9]+/(ms|s|m|h)$", "a rate: 50/s, 3000/m");

@@ -1,4 +1,4 @@
-//! The file formats of plans and facts, and all that they keep for earlier releases.
+//! The file formats of plans and of their faults, and all that they keep for earlier releases.
 //!
 //! Reading converts a file to today's types, and writing converts back. Fingerprints, shared snapshots and trace hashes
 //! depend on the exact bytes, so a stored field is never renamed or moved, and a new one is omitted while it has its default.

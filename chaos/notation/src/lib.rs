@@ -1,4 +1,9 @@
-//! How people write things in a workload, and how they learn of a mistake there.
+//! Reads the YAML and the units of a workload, and reports an error with its place in the file.
+//!
+//! Nothing here is a stable API.
+
+#![allow(unreachable_pub, reason = "`pub` says what a module offers to the others")]
+#![allow(missing_docs, reason = "only the other crates of chaos use it")]
 
 mod diagnostic;
 mod links;

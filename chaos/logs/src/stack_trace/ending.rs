@@ -3,9 +3,9 @@
 //! A log does not mark its fatal line. The evidence is the exit status, the wording, whether the process has survived such
 //! a line before, and how long before the exit it was printed.
 
-use super::former::is_error;
 use super::message::{is_connection_failure, signature, signature_of_context};
 use super::parse::{Runtime, Trace};
+use super::stored::is_error;
 use chaos_node::Nanos;
 
 /// How long a runtime may take from its last message to its exit.

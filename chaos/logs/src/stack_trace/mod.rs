@@ -5,21 +5,22 @@
 //! has words of the message only where the site and the class of the error do not say what went wrong.
 
 mod ending;
-mod former;
 mod message;
 mod parse;
 mod site;
+mod stored;
 #[cfg(test)]
 mod tests;
 
 pub use message::source_lines;
 pub use parse::{call as javascript_frame, python_frame};
 
-use crate::crash_reports::{OOM_KILLED, Report, STILL_RUNNING, without_colours};
-use crate::facts::Recorded;
-use crate::facts::log_times;
+use crate::crash_reports::{OOM_KILLED, Report, STILL_RUNNING};
 use chaos_node::{Nanos, NodeId, Observation};
+use chaos_plan::facts::Recorded;
+use chaos_plan::facts::log_times;
 use chaos_property::Crash;
+use chaos_text::text::without_colours;
 use ending::{Ending, Exit};
 use message::{signature, signature_of_context};
 use parse::{Runtime, Trace};
@@ -140,7 +141,7 @@ impl CrashCause {
             _ => parse::traces(&lines),
         };
         let last = traces.last().filter(|trace| is_logged || trace.is_near_end(&lines));
-        let former_key = former::key(crash, last);
+        let former_key = stored::key(crash, last);
         let ending = Ending { exit: Exit::of(&crash.status), lines: &lines, age };
         match if is_logged { last } else { ending.fatal_trace(&traces) } {
             Some(trace) => CrashCause::with_trace(trace, &lines, former_key),

@@ -4,10 +4,10 @@
 //! restarts a child. A *crash* is a report that a runtime prints only for a bug, and it violates `no-crash`. A
 //! *warning* is one that correct servers print too, such as Python's traceback when a client disconnects.
 
-use crate::plan::LoggedCrashes;
 use chaos_node::Nanos;
+use chaos_plan::plan::LoggedCrashes;
 use chaos_property::Crash;
-use chaos_text::escapes::without_escapes;
+use chaos_text::text::without_colours;
 use regex_lite::Regex;
 use std::borrow::Cow;
 
@@ -134,14 +134,6 @@ fn is_number(text: &str) -> bool {
     !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
 }
 
-/// Removes colour codes and all other escape sequences, and blanks at the end.
-pub fn without_colours(line: &str) -> Cow<'_, str> {
-    match without_escapes(line) {
-        Cow::Borrowed(plain) => plain.trim_end().into(),
-        Cow::Owned(plain) => plain.trim_end().to_owned().into(),
-    }
-}
-
 /// The form of a log line that a user's pattern matches. The pattern may ignore escape sequences, or spell them out.
 pub fn matching_form<'a>(pattern: &Regex, line: &'a str) -> Option<Cow<'a, str>> {
     let plain = without_colours(line);
@@ -242,7 +234,7 @@ pub struct CrashScanner {
 
 impl CrashScanner {
     /// # Panics
-    /// If a pattern is invalid, which [`Plan::check`](crate::plan::Plan::check) rules out.
+    /// If a pattern is invalid, which [`Plan::check`](chaos_plan::plan::Plan::check) rules out.
     pub fn new(setting: &LoggedCrashes) -> CrashScanner {
         let allowed = setting.allowed().expect("the plan was checked");
         CrashScanner { is_on: setting.fail(), allowed, ..CrashScanner::default() }
@@ -285,8 +277,8 @@ impl CrashScanner {
 #[cfg(test)]
 mod tests {
     use super::{CrashScanner, Report};
-    use crate::plan::LoggedCrashes;
     use chaos_node::Nanos;
+    use chaos_plan::plan::LoggedCrashes;
     use proptest::prelude::*;
     use proptest::test_runner::RngSeed;
 
