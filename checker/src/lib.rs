@@ -46,8 +46,7 @@ pub mod consistency;
 pub mod history;
 pub mod linearizable;
 pub mod maelstrom;
-#[doc(hidden)]
-pub mod model;
+mod model;
 mod recorder;
 #[doc(hidden)]
 pub mod rules;

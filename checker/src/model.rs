@@ -6,16 +6,7 @@ use std::hash::Hash;
 use crate::history::{History, Operation, Value};
 use crate::linearizable::{Budget, Kind, Retold, Verdict, check, retell};
 use crate::recorder::{Call, Entry, Recorder};
-use crate::rules::Rules;
-
-/// Earlier programs name the built-in models so. New ones use [`Kind`].
-pub use crate::rules::{
-    CellAction, CollectionAction, Counter, CounterAction, Directory, DirectoryAction, Discipline,
-    Fence, FenceAction, FencedLock, Grown, Growth, Hint, IdAction, KeyValue, LockAction, Log,
-    LogAction, Makes, Membership, Mutex, NameAction, NameState, Namespace, Needs, NotInModel,
-    OwnedMutex, PriorityQueue, Queue, Register as CasRegister, Register, Semaphore, Set, SetAction,
-    Stack, UniqueIds, audit_hints,
-};
+use crate::rules::{NotInModel, Rules};
 
 /// A model of your object, as plain sequential code.
 ///

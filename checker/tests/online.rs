@@ -2,7 +2,7 @@
 
 use std::convert::Infallible;
 
-use chaos_checker::model::Register;
+use chaos_checker::rules::Register;
 use chaos_checker::{Budget, Event, EventType, Kind, Online, Standing, Value};
 
 use crate::common::cases;

@@ -211,13 +211,6 @@ impl Property {
     fn place(self) -> Option<usize> {
         Property::all().iter().position(|property| *property == self)
     }
-
-    /// What earlier releases checked in its place: they checked locks for linearizability.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn predecessor(self) -> Property {
-        if self == Property::MUTUAL_EXCLUSION { Property::LINEARIZABLE } else { self }
-    }
 }
 
 impl PartialEq for Property {

@@ -46,7 +46,7 @@ impl Witness {
             named.retain(|witness| !witness.results(case).is_empty());
             if let Some(failure) = case.find(signature) {
                 // An accepted subtest may go on failing their parent.
-                if failure.former.is_some() {
+                if failure.wider.is_some() {
                     named.clear();
                 }
                 named.extend(failure.subtests.iter().cloned().map(Witness::Test));
@@ -70,7 +70,7 @@ impl Witness {
         successes(case).filter_map(witness).collect()
     }
 
-    /// The test that the flaw of a test command names, if any. Regressions of older releases have nothing else.
+    /// The test that the flaw of a test command names, if any.
     pub fn of_failed_command(flaw: &str) -> Option<Witness> {
         let is_unnamed =
             flaw == "timeout" || flaw.starts_with("exit-status-") || flaw.starts_with("signal-");

@@ -75,7 +75,7 @@ pub struct RunResult {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Progress {
-    /// None if the schedule has not planned the run, as in the campaigns of earlier releases.
+    /// The name of the generator that proposed the run. None if the search did not plan it.
     pub generator: Option<String>,
     /// The names of what it was to try.
     pub entries: Vec<String>,

@@ -1,6 +1,5 @@
 //! The keys of a workload file that say what is checked.
 
-use super::Workload;
 use super::defaults::LONGEST_LEASE;
 use super::file::File;
 use chaos_check::check::Requirement;
@@ -76,29 +75,7 @@ fn of_profile(file: &File, profile: &Profile, target: &TargetPlan) -> Vec<Proper
     if target.server().is_some_and(election::has_terms) && !target.is_test() {
         checks.insert(usize::from(!target.is_clientless()), Property::ELECTION_SAFETY);
     }
-    // Earlier releases checked locks for linearizability, so a file may refer to that.
-    let is_named = file.consistency.is_some()
-        || file.expect.as_ref().is_some_and(|expected| expected.value == Property::LINEARIZABLE)
-        || file.accept.keys().any(|id| id.starts_with(Property::LINEARIZABLE.name()));
-    if is_named {
-        checks = checks.into_iter().map(Property::predecessor).collect();
-    }
-    checks
-}
-
-/// What stood for a check in the defaults of earlier releases, whose saved seeds must give the same plans.
-pub(super) fn former(check: Property, workload: &Workload) -> Option<Property> {
-    let Workload { target, profile, requested, .. } = workload;
-    let lacks_model =
-        target.server().is_some() && !target.is_clientless() && profile.model.is_none();
-    if requested.contains(&check) {
-        Some(check)
-    } else {
-        let is_new = [Property::LOCK_LIVENESS, Property::TRANSFERS].contains(&check)
-            || (check == Property::ELECTION_SAFETY && lacks_model)
-            || (check == Property::SCRIPT && !requested.is_empty());
-        (!is_new).then_some(check.predecessor())
-    }
+    super::stored::as_named_by(file, checks)
 }
 
 pub(super) fn lease(
@@ -221,14 +198,11 @@ pub(super) fn allowed_warnings(
     document: Document<'_>,
     written: Vec<Spanned<String>>,
 ) -> Result<BTreeSet<String>, Diagnostic> {
-    /// It is a note now.
-    const FORMER_WARNING: &str = "accepted-id-wide";
     let warnings = CODES.iter().filter(|code| code.severity == Severity::Warning);
     let known: Vec<&str> = warnings.map(|code| code.name).collect();
-    if let Some(Spanned { value, place }) = written
-        .iter()
-        .find(|code| !known.contains(&code.value.as_str()) && code.value != FORMER_WARNING)
-    {
+    if let Some(Spanned { value, place }) = written.iter().find(|code| {
+        !known.contains(&code.value.as_str()) && code.value != super::stored::FORMER_WARNING
+    }) {
         let message = match CODES.iter().find(|code| code.name == value) {
             Some(code) => format!(
                 "only a warning can be allowed, and `{value}` has the severity `{}`: remove it",

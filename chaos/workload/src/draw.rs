@@ -2,8 +2,7 @@
 //!
 //! Each concern draws from a random stream of its own, so that one more fault changes no operation.
 
-pub use super::sampling::possible_plans;
-pub use super::sampling::saved_plan;
+pub use super::stored::{possible_plans, saved_plan};
 
 use super::{Workload, baseline, commands, long_fault, operations, script, strikes, variants};
 use chaos_node::behaviour::Api;
@@ -147,24 +146,8 @@ pub fn choose(workload: &Workload, seed: u64) -> Workload {
     }
     let rng = &mut Rng::stream(seed, "configuration");
     let mut chosen = variants::sample(workload, &mut Rng::stream(seed, "variant"));
-    chosen
-        .faults
-        .retain(|source| !source.is_compose_default || workload.sampling.has_compose_faults());
-    if !workload.sampling.has_truncated_responses() {
-        for source in &mut chosen.faults {
-            source.draw.use_earlier();
-        }
-    }
-    if workload.sampling.has_final_checks() {
-        chosen.oracle.settle = chosen.oracle.settle.max(chosen.default_settle.unwrap_or_default());
-    } else {
-        chosen.oracle.checks = chosen
-            .oracle
-            .checks
-            .iter()
-            .filter_map(|check| super::checks::former(*check, workload))
-            .collect();
-    }
+    super::stored::use_defaults_of_sampling(&mut chosen);
+    chosen.oracle.settle = chosen.oracle.settle.max(chosen.default_settle.unwrap_or_default());
     let choices = std::mem::take(&mut chosen.choices);
     pick(&choices.nodes, &mut chosen.nodes, rng);
     pick(&choices.clients, &mut chosen.clients, rng);

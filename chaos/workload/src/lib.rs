@@ -25,8 +25,8 @@ mod modes;
 pub mod operations;
 mod own;
 mod recovery;
-mod sampling;
 mod script;
+pub mod stored;
 mod strikes;
 mod target;
 #[cfg(test)]
@@ -42,8 +42,8 @@ pub use file::schema;
 pub use loader::MOST_OPERATIONS;
 pub use loader::load;
 pub use long_fault::longest_timeout;
-pub use sampling::Sampling;
 pub use script::steps_of;
+pub use stored::Sampling;
 pub use unchecked::{possible_gaps, unchecked};
 pub use variants::Variant;
 

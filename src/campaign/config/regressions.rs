@@ -11,7 +11,6 @@ use crate::record::{CampaignEvent, Regression, SavedFinding, Sink, Tried};
 use crate::report::folder::read_plan;
 use crate::report::{REGRESSIONS, read_regressions, write_regressions};
 use anyhow::anyhow;
-use chaos::check::Property;
 use chaos::diagnostic::Diagnostic;
 use chaos::finding;
 use chaos::plan::{Plan, TargetPlan};
@@ -107,13 +106,7 @@ pub fn plan(saved: &Regression, workload: &Workload) -> Option<Plan> {
             .filter(|it| old.oracle.checks.contains(it))
             .collect();
     }
-    // Earlier releases checked locks for linearizability, which the saved failure names.
-    if saved.kind.property() == Some(Property::LINEARIZABLE)
-        && new.oracle.lease.is_none()
-        && !new.oracle.checks.contains(&Property::LINEARIZABLE)
-    {
-        new.oracle.checks = new.oracle.checks.into_iter().map(Property::predecessor).collect();
-    }
+    super::stored::keep_lock_check(saved, &mut new.oracle);
     let only_test = old.only_test();
     let mut plan = Plan { target, oracle: new.oracle, ..old };
     (plan.id.workload, plan.load.policy) = (new.id.workload, new.load.policy);

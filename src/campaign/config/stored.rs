@@ -5,10 +5,13 @@ use super::workloads;
 use super::workloads::WorkloadText;
 use crate::campaign::failure::{Blame, Failure};
 use crate::platform;
+use crate::record::Regression;
 use crate::record::{CampaignKind, CampaignStart, Tried};
 use anyhow::{Context, anyhow};
 use chaos::plan::server::ComposePlan;
+use chaos::plan::{Oracle, Property};
 use chaos::targets::Targets;
+use chaos::workload::stored::with_linearizable_locks;
 use chaos::workload::{Sampling, Workload};
 use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};
@@ -93,6 +96,16 @@ impl SavedOptions {
 /// The default of `random` in a recipe. Earlier releases had no search, so all their runs were random.
 pub(super) fn was_random() -> bool {
     true
+}
+
+/// Earlier releases checked locks for linearizability, so a failure that they saved needs that check.
+pub(super) fn keep_lock_check(saved: &Regression, oracle: &mut Oracle) {
+    if saved.kind.property() == Some(Property::LINEARIZABLE)
+        && oracle.lease.is_none()
+        && !oracle.checks.contains(&Property::LINEARIZABLE)
+    {
+        oracle.checks = with_linearizable_locks(std::mem::take(&mut oracle.checks));
+    }
 }
 
 #[cfg(test)]

@@ -32,7 +32,7 @@ use crate::why::Finding;
 use chaos::check::{Outcome, foremost};
 use chaos::facts::capture::Capture;
 use chaos::facts::written::{self, Change, Content, Written};
-use chaos::facts::{Recorded, compat};
+use chaos::facts::{Recorded, stored};
 use chaos::plan::Plan;
 use chaos::plan::by_session;
 use chaos::plan::stored::{PLAN_VERSION, with_detail};
@@ -193,7 +193,7 @@ fn write_files(folder: &Path, run: &Run<'_>) -> Result<(), FolderError> {
         }),
         put(folder, "faults.jsonl", |out| json_lines(out, &execution.faults)),
         put(folder, "trace.jsonl", |out| {
-            json_lines(out, &Vec::from_iter(compat::trace(execution)))
+            json_lines(out, &Vec::from_iter(stored::trace(execution)))
         }),
     ];
     written.extend(execution.messages.iter().map(|messages| {
@@ -355,7 +355,7 @@ fn verdict(run: &Run<'_>) -> VerdictFile {
         script: run.execution.script.clone(),
         lag: run.execution.lag,
         lost: run.execution.lost,
-        reached: compat::reached(run.execution),
+        reached: stored::reached(run.execution),
         trace_hash: run.execution.trace_hash,
         exact: run.execution.exact.clone().map(|Exactness { repeat, kernel, programs }| {
             let repeat = (!run.execution.facts.is_unrepeated).then_some(repeat);
@@ -449,7 +449,7 @@ pub fn read_without_messages(folder: &Path) -> Result<SavedRun, FolderError> {
         node_cpu: verdict.node_cpu,
     };
     let VerdictFile { outcomes, replay, world, chaos, .. } = verdict;
-    Ok(SavedRun { plan, execution: compat::from_public(execution), outcomes, replay, world, chaos })
+    Ok(SavedRun { plan, execution: stored::from_public(execution), outcomes, replay, world, chaos })
 }
 
 /// Reads the world of a run, or nothing if the folder is not that of a run.

@@ -15,7 +15,7 @@ use chaos_consensus::{
     state_machine_safety,
 };
 use chaos_plan::facts::probe::Stage;
-use chaos_plan::facts::{RecordedRun, compat};
+use chaos_plan::facts::{RecordedRun, stored};
 use chaos_plan::plan::http::HttpRules;
 use chaos_plan::plan::{AllowedLoss, Plan, by_session};
 use chaos_plan::property::{Origin, Property};
@@ -243,7 +243,7 @@ pub(crate) fn evaluate(property: Property, plan: &Plan, run: &RecordedRun<'_>) -
         Some(evaluate) => evaluate(plan, run),
         None if property.is_general() => (check.definition.check)(run),
         None => {
-            (check.definition.check)(&Run { execution: &compat::to_public(run.execution), ..**run })
+            (check.definition.check)(&Run { execution: &stored::to_public(run.execution), ..**run })
         }
     }
 }

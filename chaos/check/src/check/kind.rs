@@ -18,7 +18,7 @@ enum Flaw {
     #[default]
     Any,
     Named(String),
-    /// What old versions stored. It depends on their wording, so it matches any flaw.
+    /// A stored kind may have a sentence instead of a name. Its wording is not stable, so it matches any flaw.
     Sentence(String),
 }
 

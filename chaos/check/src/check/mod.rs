@@ -103,7 +103,7 @@ fn onset(property: Property, evidence: &Evidence) -> Option<Nanos> {
 pub struct Outcome {
     pub property: Property,
     pub verdict: Verdict,
-    /// How much it checked, in its [unit](Property::unit). Older releases did not record that.
+    /// How much the property has checked, in its [unit](Property::unit). A stored run may lack that.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub checked: Option<u64>,
 }

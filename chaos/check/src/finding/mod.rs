@@ -9,6 +9,7 @@ mod case;
 mod id;
 pub mod needs;
 mod signature;
+mod stored;
 #[cfg(test)]
 mod tests;
 mod title;
@@ -20,7 +21,7 @@ pub use needs::avoid;
 pub use signature::Signature;
 pub use title::Title;
 
-use crate::check::{Outcome, Property, Violation, ViolationKind};
+use crate::check::{Outcome, Property, ViolationKind};
 use chaos_node::{Nanos, NodeId};
 use chaos_plan::facts::Recorded;
 use chaos_plan::plan::Plan;
@@ -47,10 +48,10 @@ pub struct Failure {
     /// Whether it was shown to be a finding that the workload accepts.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_accepted: bool,
-    /// The symptom that earlier releases gave this crash or subtest, if it was another one.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub former: Option<Id>,
-    /// Its own symptom, if `id` has the former one because the workload accepts that.
+    /// A less specific symptom that also covers this failure, such as the parent of a subtest.
+    #[serde(default, rename = "former", skip_serializing_if = "Option::is_none")]
+    pub wider: Option<Id>,
+    /// Its own symptom, if `id` has the wider one because the workload accepts that.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub narrower: Option<Id>,
     /// Whether it is a crash that says too little to be told from others.
@@ -65,11 +66,6 @@ pub struct Failure {
 }
 
 impl Failure {
-    /// For a run of an older release, which stored only its violations.
-    pub fn without_execution(violation: &Violation) -> Failure {
-        Failure::new(&Symptom::plain(violation.clone()))
-    }
-
     fn new(symptom: &Symptom) -> Failure {
         Failure {
             id: symptom.id.clone(),
@@ -79,7 +75,7 @@ impl Failure {
             crashed: symptom.crashed,
             follows: None,
             is_accepted: false,
-            former: symptom.former.clone(),
+            wider: symptom.wider.clone(),
             narrower: None,
             is_unspecific: symptom.is_unspecific,
             site: symptom.site.clone(),
@@ -96,21 +92,21 @@ impl Failure {
         Signature::Symptom { id: self.id.clone(), needs_proof: false }
     }
 
-    /// Whether it has this symptom, also by the id of an earlier release or of a subtest.
+    /// Whether it has this symptom, also as its wider id or as that of a subtest.
     fn has_symptom(&self, symptom: &str) -> bool {
         let mut ids =
-            [Some(&self.id), self.former.as_ref(), self.narrower.as_ref()].into_iter().flatten();
+            [Some(&self.id), self.wider.as_ref(), self.narrower.as_ref()].into_iter().flatten();
         ids.any(|id| id.symptom() == symptom)
             || self.subtests.iter().any(|test| Id::of_test(test).symptom() == symptom)
     }
 
-    /// Takes its former id if only that is accepted.
+    /// Takes its wider id if only that is accepted.
     fn fall_back(&mut self, is_accepted: &dyn Fn(&Id) -> bool) {
-        let Some(former) = self.former.as_ref().map(|former| former.with_needs_of(&self.id)) else {
+        let Some(wider) = self.wider.as_ref().map(|wider| wider.with_needs_of(&self.id)) else {
             return;
         };
-        if is_accepted(&former) && !is_accepted(&self.id) {
-            (self.former, self.narrower) = (None, Some(std::mem::replace(&mut self.id, former)));
+        if is_accepted(&wider) && !is_accepted(&self.id) {
+            (self.wider, self.narrower) = (None, Some(std::mem::replace(&mut self.id, wider)));
         }
     }
 
@@ -120,8 +116,7 @@ impl Failure {
         if !self.subtests.iter().any(|test| is_accepted(&self.id) || is_accepted(&id(test))) {
             return vec![self];
         }
-        let parent =
-            Failure { subtests: Vec::new(), former: Some(self.id.clone()), ..self.clone() };
+        let parent = Failure { subtests: Vec::new(), wider: Some(self.id.clone()), ..self.clone() };
         let part = |test: &String| {
             let (summary, subtests) = (format!("{test} failed"), vec![test.clone()]);
             let mut part = Failure { id: id(test), summary, subtests, ..parent.clone() };

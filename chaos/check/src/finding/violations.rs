@@ -38,7 +38,7 @@ pub(super) struct Symptom {
     place: Nanos,
     /// Without needs.
     pub(super) id: Id,
-    pub(super) former: Option<Id>,
+    pub(super) wider: Option<Id>,
     pub(super) is_unspecific: bool,
     pub(super) site: Option<String>,
     pub(super) subtests: Vec<String>,
@@ -60,7 +60,7 @@ impl Symptom {
         // One stuck call shows in any of these ways, by which request meets it first.
         let is_outage =
             violation.property == Property::RECOVERY && OUTAGES.contains(&&*violation.flaw);
-        let (id, former) = match is_outage {
+        let (id, wider) = match is_outage {
             true => (Id::new(Property::RECOVERY, &["did-not-serve"]), Some(id)),
             false => (id, None),
         };
@@ -68,7 +68,7 @@ impl Symptom {
             place: violation.time.unwrap_or(Nanos::MAX),
             violation,
             id,
-            former,
+            wider,
             is_unspecific: false,
             site: None,
             subtests: Vec::new(),
@@ -176,7 +176,7 @@ fn with_refused_write(mut all: Vec<Symptom>, plan: &Plan, execution: &Recorded) 
     }
     let named =
         Symptom::named(violation, &["refused-write"], "A refused write took effect".to_owned());
-    all.push(Symptom { former: Some(id), ..named });
+    all.push(Symptom { wider: Some(id), ..named });
     all
 }
 
@@ -217,8 +217,8 @@ fn crashes(plan: &Plan, execution: &Recorded) -> Vec<Symptom> {
         let mut symptom =
             Symptom::named(violation, &parts, format!("{} {verb}", title::node(plan, node)));
         (symptom.crashed, symptom.is_unspecific) = (Some(node), cause.is_wide);
-        let former = Id::new(Property::NO_CRASH, &[parts[0], &cause.former_key]);
-        symptom.former = (former != symptom.id).then_some(former);
+        let wider = Id::new(Property::NO_CRASH, &[parts[0], &cause.wider_key]);
+        symptom.wider = (wider != symptom.id).then_some(wider);
         symptom.title.detail =
             shortened(cause.message.as_ref().unwrap_or(&crash.status), 160).into_owned();
         symptom.site = cause.site.as_ref().map(ToString::to_string);
@@ -289,8 +289,8 @@ fn anomalies(first: &Violation, plan: &Plan, execution: &Execution) -> Vec<Sympt
     all
 }
 
-/// The anomaly that the history has without its final reads is another symptom. If a loss explains it, it is the id
-/// that earlier releases gave to this one.
+/// The anomaly that the history has without its final reads is another symptom. If a loss explains it, it is the
+/// wider id of that loss.
 fn lost_commit(first: &Violation, plan: &Plan, execution: &Recorded) -> Vec<Symptom> {
     let (mut lost, mut earlier) = (Symptom::plain(first.clone()), execution.clone());
     let healed = execution.phases.healed.unwrap_or(Nanos::MAX);
@@ -303,7 +303,7 @@ fn lost_commit(first: &Violation, plan: &Plan, execution: &Recorded) -> Vec<Symp
     if anomaly::is_independent_of_loss(&other.violation.flaw) {
         return vec![lost, other];
     }
-    lost.former = Some(other.id);
+    lost.wider = Some(other.id);
     vec![lost]
 }
 

@@ -6,7 +6,7 @@ use super::settled;
 use chaos_logs::election::STEADY;
 use chaos_node::{NodeId, Observation};
 use chaos_plan::facts::probe::{Samples, Stage};
-use chaos_plan::facts::{RecordedRun, compat};
+use chaos_plan::facts::{RecordedRun, stored};
 use chaos_property::{Definition, Fact, Traced, Verdict};
 use std::collections::BTreeMap;
 
@@ -16,7 +16,7 @@ pub(crate) static PROPERTY: Definition = Definition {
     demands: "At the deadline of `termination`, all live nodes must follow the same leader.",
     source: "Garcia-Molina 1982, assertion 1",
     timed: true,
-    check: |run| compat::check(run, check),
+    check: |run| stored::with_facts(run, check),
 };
 
 pub(crate) fn check(run: &RecordedRun<'_>) -> Verdict {

@@ -1,7 +1,7 @@
 //! The assertions that the user's programs make with an Antithesis SDK.
 
 use chaos_plan::facts::notes::{Note, flaw};
-use chaos_plan::facts::{Recorded, compat};
+use chaos_plan::facts::{Recorded, stored};
 use chaos_property::{Definition, Verdict};
 use chaos_text::text::shortened;
 
@@ -12,7 +12,7 @@ pub(crate) static PROPERTY: Definition = Definition {
         reached.",
     source: "",
     timed: false,
-    check: |run| compat::check(run, |run| check(run.execution)),
+    check: |run| stored::with_facts(run, |run| check(run.execution)),
 };
 
 /// Whether any program of the run had an assertion.

@@ -7,7 +7,7 @@ use chaos_checker::Value;
 use chaos_consensus::evidence::{At, described};
 use chaos_node::Nanos;
 use chaos_plan::facts::notes::Exchange;
-use chaos_plan::facts::{RecordedRun, compat};
+use chaos_plan::facts::{RecordedRun, stored};
 use chaos_plan::faults::was_injected;
 use chaos_plan::quantities::count;
 use chaos_property::{Definition, FaultRecord, Operation, Run, Verdict};
@@ -20,7 +20,7 @@ pub(crate) static PROPERTY: Definition = Definition {
         A confirmed submission must stay done. No two submissions may get the same id.",
     source: "",
     timed: true,
-    check: |run| compat::check(run, check),
+    check: |run| stored::with_facts(run, check),
 };
 
 const ID_REUSED: &str = "id-reused";

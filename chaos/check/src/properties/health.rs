@@ -4,7 +4,7 @@
 
 use chaos_consensus::evidence::At;
 use chaos_plan::facts::probe::{Samples, Stage};
-use chaos_plan::facts::{RecordedRun, compat};
+use chaos_plan::facts::{RecordedRun, stored};
 use chaos_property::{Definition, Fact, Verdict};
 
 /// The topic of a note about a healthy node.
@@ -21,7 +21,7 @@ pub(crate) static PROPERTY: Definition = Definition {
         It must also run its processes, listen on its ports and send traffic, as it did before the faults.",
     source: "",
     timed: true,
-    check: |run| compat::check(run, check),
+    check: |run| stored::with_facts(run, check),
 };
 
 pub(crate) fn check(run: &RecordedRun<'_>) -> Verdict {

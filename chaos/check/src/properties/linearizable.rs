@@ -2,15 +2,16 @@
 //! some instant between its call and its return. The `chaos-checker` crate decides it.
 
 pub(crate) mod refused_write;
+mod stored;
 
 use super::refusals::as_reads;
 use super::wrong_read;
 use chaos_checker::{
-    Budget, Cause, Event, EventType, History, Kind, Operation, Retold, Value, Verdict as Checked,
+    Budget, Cause, Event, EventType, History, Kind, Operation, Retold, Verdict as Checked,
 };
 use chaos_client::Completion;
 use chaos_consensus::evidence::noted;
-use chaos_node::{LOCK, Nanos};
+use chaos_node::Nanos;
 use chaos_property::{Definition, Evidence, Execution, Run, Terms, Verdict};
 use refused_write::RefusedWrite;
 use std::collections::{BTreeMap, BTreeSet};
@@ -40,7 +41,7 @@ pub(crate) fn check_events(run: &Run<'_>, events: &[Event]) -> Verdict {
         Ok(Checked::Unknown(unknown)) => Verdict::Unknown(unknown.to_string()),
         Ok(Checked::Invalid(violation)) => {
             let mut evidence = evidence(&violation, &run.terms, events);
-            evidence.flaw = flaw_without_owners(run, events).unwrap_or(evidence.flaw);
+            evidence.flaw = stored::flaw_without_owners(run, events).unwrap_or(evidence.flaw);
             evidence.summary = wrong_read::summary(run, &evidence).unwrap_or(evidence.summary);
             let mut evidence = explained(evidence, run.execution);
             let operations = &run.timeline.operations;
@@ -50,21 +51,6 @@ pub(crate) fn check_events(run: &Run<'_>, events: &[Event]) -> Verdict {
             Verdict::Invalid(Box::new(evidence))
         }
         Err(reason) => Verdict::Unknown(reason),
-    }
-}
-
-/// The flaw of a lock as earlier releases named it, which knew no owners. Accepted ids have that name.
-fn flaw_without_owners(run: &Run<'_>, events: &[Event]) -> Option<String> {
-    if Some(run.terms.model) != LOCK.model {
-        return None;
-    }
-    let mut events = events.to_vec();
-    for event in events.iter_mut().filter(|event| event.kind != EventType::Ok) {
-        event.value = Value::Nil;
-    }
-    match decide(&run.terms, &events, run.budget) {
-        Ok(Checked::Invalid(violation)) => Some(evidence(&violation, &run.terms, &events).flaw),
-        _ => None,
     }
 }
 

@@ -5,7 +5,7 @@ use chaos_logs::crash_reports::{OOM_KILLED, Report, STILL_RUNNING};
 use chaos_logs::stack_trace::CrashCause;
 use chaos_node::NodeId;
 use chaos_plan::facts::probe::{Samples, Stage};
-use chaos_plan::facts::{Recorded, RecordedRun, compat};
+use chaos_plan::facts::{Recorded, RecordedRun, stored};
 use chaos_plan::plan::Plan;
 use chaos_property::{Crash, Definition, Evidence, Fact, NodeRecord, Verdict};
 use chaos_text::text::shortened;
@@ -16,7 +16,7 @@ pub(crate) static PROPERTY: Definition = Definition {
     demands: "No node may exit by itself, or log a crash such as a panic.",
     source: "",
     timed: false,
-    check: |run| compat::check(run, |run| check(run.execution)),
+    check: |run| stored::with_facts(run, |run| check(run.execution)),
 };
 
 /// An exit that ends the first boot is more likely a wrong workload, unless the node is known to boot otherwise.

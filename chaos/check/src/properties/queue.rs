@@ -9,7 +9,7 @@ use super::flaws::{ranked, worst};
 use chaos_checker::Value;
 use chaos_consensus::evidence::At;
 use chaos_node::Nanos;
-use chaos_plan::facts::{Recorded, RecordedRun, compat};
+use chaos_plan::facts::{Recorded, RecordedRun, stored};
 use chaos_plan::plan::Plan;
 use chaos_property::{Definition, Operation, Run, Timeline, Verdict};
 use std::collections::BTreeMap;
@@ -21,7 +21,7 @@ pub(crate) static DELIVERY: Definition = Definition {
         message that it delivers must have been sent.",
     source: "",
     timed: true,
-    check: |run| compat::check(run, |run| worst(delivery(run))),
+    check: |run| stored::with_facts(run, |run| worst(delivery(run))),
 };
 
 pub(crate) static ONCE: Definition = Definition {
@@ -39,7 +39,7 @@ pub(crate) static ORDER: Definition = Definition {
     demands: "A message must not be delivered while one that was accepted earlier has never been delivered.",
     source: "",
     timed: false,
-    check: |run| compat::check(run, order),
+    check: |run| stored::with_facts(run, order),
 };
 
 #[derive(Default)]

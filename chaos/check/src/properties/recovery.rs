@@ -8,7 +8,7 @@ use chaos_consensus::evidence::{At, last_roles, named, role};
 use chaos_node::{Nanos, NodeId, Observation, Role};
 use chaos_plan::facts::notes::Exchange;
 use chaos_plan::facts::probe::{Outcome, Probe, Sample, Samples, Stage};
-use chaos_plan::facts::{Recorded, RecordedRun, compat};
+use chaos_plan::facts::{Recorded, RecordedRun, stored};
 use chaos_plan::faults::{Outage, outage};
 use chaos_plan::plan::{Plan, Silence};
 use chaos_property::{Definition, Evidence, Fact, FaultRecord, RoleSpan, Run, Timeline, Verdict};
@@ -24,7 +24,7 @@ pub(crate) static PROPERTY: Definition = Definition {
         must also serve after each kill.",
     source: "",
     timed: true,
-    check: |run| compat::check(run, |run| check(Deadline::default(), run)),
+    check: |run| stored::with_facts(run, |run| check(Deadline::default(), run)),
 };
 
 /// What the cluster had beyond the time that the workload allows.

@@ -3,7 +3,7 @@
 use chaos_consensus::evidence::described;
 use chaos_plan::facts::notes::{SuiteResult, flaw};
 use chaos_plan::facts::probe::{Samples, Stage};
-use chaos_plan::facts::{RecordedRun, compat};
+use chaos_plan::facts::{RecordedRun, stored};
 use chaos_plan::faults::was_injected;
 use chaos_property::{Definition, Evidence, Verdict};
 
@@ -14,7 +14,7 @@ pub(crate) static PROPERTY: Definition = Definition {
         During the faults it may fail.",
     source: "",
     timed: true,
-    check: |run| compat::check(run, check),
+    check: |run| stored::with_facts(run, check),
 };
 
 pub(crate) fn check(run: &RecordedRun<'_>) -> Verdict {

@@ -5,7 +5,7 @@ use super::settled;
 use chaos_consensus::evidence::{At, named};
 use chaos_logs::election::presumes_leaders;
 use chaos_node::{NodeId, Role};
-use chaos_plan::facts::{RecordedRun, compat};
+use chaos_plan::facts::{RecordedRun, stored};
 use chaos_plan::plan::{Plan, Property};
 use chaos_property::{Definition, Fact, RoleSpan, Verdict};
 
@@ -16,7 +16,7 @@ pub(crate) static PROPERTY: Definition = Definition {
         Your own servers must end with exactly one leader.",
     source: "Garcia-Molina 1982, assertion 2",
     timed: true,
-    check: |run| compat::check(run, |run| check(None, run)),
+    check: |run| stored::with_facts(run, |run| check(None, run)),
 };
 
 /// The plan says how much the user's server reports.

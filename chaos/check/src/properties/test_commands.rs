@@ -1,7 +1,7 @@
 //! The user's test commands pass. The backend notes how each ended.
 
 use chaos_plan::facts::notes::{CommandEnd, CommandResult, Note, flaw};
-use chaos_plan::facts::{RecordedRun, compat};
+use chaos_plan::facts::{RecordedRun, stored};
 use chaos_property::{Definition, Evidence, Operation, Verdict};
 
 pub(crate) static PROPERTY: Definition = Definition {
@@ -10,7 +10,7 @@ pub(crate) static PROPERTY: Definition = Definition {
     demands: "The command of `chaos test`, and each command of an Antithesis test template, must exit with 0 unless chaos kills it.",
     source: "",
     timed: false,
-    check: |run| compat::check(run, |run| check(None, run)),
+    check: |run| stored::with_facts(run, |run| check(None, run)),
 };
 
 /// Reports the test with the flaw `focus` if it has failed, and otherwise the first.

@@ -2,7 +2,7 @@
 //! other (Garcia-Molina 1982; Chang & Roberts 1979).
 
 use super::settled;
-use chaos_plan::facts::{RecordedRun, compat};
+use chaos_plan::facts::{RecordedRun, stored};
 use chaos_plan::quantities::term;
 use chaos_property::{Definition, Fact, RoleSpan, Verdict};
 
@@ -13,7 +13,7 @@ pub(crate) static PROPERTY: Definition = Definition {
         highest id must lead, and no other.",
     source: "Garcia-Molina 1982; Chang & Roberts 1979",
     timed: true,
-    check: |run| compat::check(run, check),
+    check: |run| stored::with_facts(run, check),
 };
 
 pub(crate) fn check(run: &RecordedRun<'_>) -> Verdict {

@@ -4,8 +4,8 @@ use crate::check::{Property, Status, check};
 use chaos_checker::Budget;
 use chaos_node::Nanos;
 use chaos_plan::facts::Recorded;
-use chaos_plan::facts::compat::to_public;
 use chaos_plan::facts::notes::{self, Note};
+use chaos_plan::facts::stored::to_public;
 use chaos_property::{Definition, Verdict};
 
 fn recorded() -> Recorded {

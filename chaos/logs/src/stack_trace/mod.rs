@@ -57,8 +57,8 @@ pub struct CrashCause {
     pub site: Option<Frame>,
     /// Identifies it across runs and edits, so it has no line number.
     pub key: String,
-    /// The key that earlier releases gave it.
-    pub former_key: String,
+    /// A less specific key, by which an accepted id may name the crash.
+    pub wider_key: String,
     /// Whether unrelated crashes are likely to share the key: it is only an exit status, or only a file and one of Rust's
     /// standard messages.
     pub is_wide: bool,
@@ -141,15 +141,15 @@ impl CrashCause {
             _ => parse::traces(&lines),
         };
         let last = traces.last().filter(|trace| is_logged || trace.is_near_end(&lines));
-        let former_key = stored::key(crash, last);
+        let wider_key = stored::key(crash, last);
         let ending = Ending { exit: Exit::of(&crash.status), lines: &lines, age };
         match if is_logged { last } else { ending.fatal_trace(&traces) } {
-            Some(trace) => CrashCause::with_trace(trace, &lines, former_key),
-            None => CrashCause::without_trace(crash, &ending, former_key),
+            Some(trace) => CrashCause::with_trace(trace, &lines, wider_key),
+            None => CrashCause::without_trace(crash, &ending, wider_key),
         }
     }
 
-    fn with_trace(trace: &Trace, lines: &[&str], former_key: String) -> CrashCause {
+    fn with_trace(trace: &Trace, lines: &[&str], wider_key: String) -> CrashCause {
         let Trace { message, frames, .. } = trace;
         let own = site::own_frames(frames);
         let caller = own.iter().find(|frame| !site::is_assertion(&frame.function));
@@ -178,12 +178,12 @@ impl CrashCause {
             message: Some(message.clone()),
             site: site.cloned(),
             key: parts.join(":"),
-            former_key,
+            wider_key,
             is_wide,
         }
     }
 
-    fn without_trace(crash: &Crash, ending: &Ending<'_>, former_key: String) -> CrashCause {
+    fn without_trace(crash: &Crash, ending: &Ending<'_>, wider_key: String) -> CrashCause {
         let is_oom = crash.status == OOM_KILLED;
         // Only these handle a signal, and report it.
         let may_be_fatal = |report: &Report<'_>| {
@@ -218,7 +218,7 @@ impl CrashCause {
                 status_key(crash),
             ),
         };
-        CrashCause { message, site: None, key, former_key, is_wide }
+        CrashCause { message, site: None, key, wider_key, is_wide }
     }
 }
 

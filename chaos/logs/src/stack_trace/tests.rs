@@ -89,9 +89,9 @@ fn cause(status: &str, log: &str, age: Option<u64>) -> CrashCause {
 }
 
 #[track_caller]
-fn assert_keys(log: &str, key: &str, former_key: &str) {
+fn assert_keys(log: &str, key: &str, wider_key: &str) {
     let cause = cause(FAILED, log, None);
-    assert_eq!((&*cause.key, &*cause.former_key), (key, former_key), "{log}");
+    assert_eq!((&*cause.key, &*cause.wider_key), (key, wider_key), "{log}");
 }
 
 fn python(path: &str, error: &str) -> String {

@@ -44,7 +44,7 @@ impl LogTimes {
     }
 }
 
-/// Whether [`lines`] has the log of this node. Rust nodes and runs of earlier releases have no times.
+/// Whether [`lines`] has the log of this node. The log of a Rust node has no times, and a stored run may lack them.
 pub fn has_times(execution: &Recorded, node: NodeId) -> bool {
     times(execution, node).is_some()
 }

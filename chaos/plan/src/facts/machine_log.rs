@@ -40,7 +40,7 @@ pub struct Sighting {
     #[serde(flatten)]
     pub feature: Feature,
     pub node: NodeId,
-    /// Its number among the node's points of this class. 0 for assertions, and in campaigns of earlier releases.
+    /// Its number among the node's points of this class. 0 if it is unknown, as for assertions.
     #[serde(default)]
     pub occurrence: u32,
     pub at: Nanos,

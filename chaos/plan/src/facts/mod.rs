@@ -7,13 +7,13 @@
 //! through `compat`.
 
 pub mod capture;
-pub mod compat;
 pub mod log_times;
 pub mod machine_log;
 pub mod notes;
 pub mod probe;
 mod redaction;
 pub mod steps;
+pub mod stored;
 #[cfg(test)]
 mod tests;
 pub mod work;
@@ -171,7 +171,7 @@ impl Recorded {
 
     /// Compares this with a second execution of its plan, facts included.
     pub fn compare(&self, second: &Recorded) -> Repeat {
-        Repeat::of(&compat::to_public(self), &compat::to_public(second))
+        Repeat::of(&stored::to_public(self), &stored::to_public(second))
     }
 
     /// The observations and notes of all nodes, in order of time.
@@ -179,7 +179,7 @@ impl Recorded {
         self.merged().filter_map(|item| match item {
             Merged::Observed(traced) => Some(LogLine { traced: Cow::Borrowed(traced), note: None }),
             Merged::Fact(stamp, payload @ Payload::Note(note)) => {
-                let traced = stamp.traced(compat::topic(payload), note.to_string());
+                let traced = stamp.traced(stored::topic(payload), note.to_string());
                 Some(LogLine { traced: Cow::Owned(traced), note: Some(note) })
             }
             Merged::Fact(..) => None,
@@ -236,7 +236,7 @@ impl<'a> RecordedRun<'a> {
     }
 }
 
-/// For an execution that has no facts. [`compat::from_public`] finds those of a stored one.
+/// For an execution that has no facts. [`stored::from_public`] finds those of a stored one.
 impl From<Execution> for Recorded {
     fn from(execution: Execution) -> Recorded {
         Recorded { execution, facts: Facts::default() }

@@ -1,5 +1,5 @@
-use crate::facts::compat::{TOPICS, from_public, to_public};
 use crate::facts::notes::{self, Note};
+use crate::facts::stored::{TOPICS, from_public, to_public};
 use crate::facts::{Recorded, Stamp};
 use chaos_node::{Nanos, NodeId};
 use chaos_property::{Execution, Repeat, Traced};

@@ -98,9 +98,9 @@ impl Keys for HttpFile {
                 share,
             })
         };
-        let mut earlier = failures.clone();
-        earlier.retain(|it| !has_default_kinds || it.outcome != Outcome::Truncated);
-        Ok(draw(failures).with_earlier(draw(earlier)))
+        let mut untruncated = failures.clone();
+        untruncated.retain(|it| !has_default_kinds || it.outcome != Outcome::Truncated);
+        Ok(draw(failures).with_untruncated(draw(untruncated)))
     }
 }
 

@@ -32,7 +32,7 @@ pub struct Source {
     pub has_default_interval: bool,
     /// `None` if each injection samples it.
     pub when: Option<When>,
-    /// Whether it is a default of Compose projects, which plans of earlier releases lack.
+    /// Whether the fault is a default only because the target is a Compose project.
     pub is_compose_default: bool,
 }
 
@@ -59,8 +59,8 @@ type Sample = Arc<dyn Fn(&mut Rng) -> Fault + Send + Sync>;
 #[derive(Clone)]
 pub struct Draw {
     sample: Sample,
-    /// The same without the default forms that earlier releases lack.
-    earlier: Option<Sample>,
+    /// The sampler without truncated responses, if the fault has those only by default.
+    untruncated: Option<Sample>,
     /// Whether a workload with it selects exact runs for unmodified programs.
     pub needs_exact: bool,
 }
@@ -69,17 +69,20 @@ impl Draw {
     pub(super) fn new<F: Into<Fault>>(
         draw: impl Fn(&mut Rng) -> F + Send + Sync + 'static,
     ) -> Draw {
-        Draw { sample: Arc::new(move |rng| draw(rng).into()), earlier: None, needs_exact: false }
+        Draw {
+            sample: Arc::new(move |rng| draw(rng).into()),
+            untruncated: None,
+            needs_exact: false,
+        }
     }
 
-    pub(super) fn with_earlier(self, earlier: Draw) -> Draw {
-        Draw { earlier: Some(earlier.sample), ..self }
+    pub(super) fn with_untruncated(self, other: Draw) -> Draw {
+        Draw { untruncated: Some(other.sample), ..self }
     }
 
-    /// From now on it samples as earlier releases did.
-    pub fn use_earlier(&mut self) {
-        if let Some(earlier) = self.earlier.take() {
-            self.sample = earlier;
+    pub fn omit_truncation(&mut self) {
+        if let Some(sample) = self.untruncated.take() {
+            self.sample = sample;
         }
     }
 

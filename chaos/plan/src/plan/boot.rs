@@ -57,15 +57,6 @@ impl Plan {
         self.edited(|plan| plan.exact.boot = Some(Boot { seed, ..Boot::of(plan) }))
     }
 
-    /// The same plan on the boot that was saved with a run. Runs of older releases have none.
-    #[must_use]
-    pub fn with_saved_boot(self, seed: Option<u64>) -> Plan {
-        match seed {
-            Some(seed) => self.with_boot(seed),
-            None => self.edited(|new| new.exact.boot = None),
-        }
-    }
-
     /// The seed of its boot, if it is the run with this number of a campaign, counted from 0.
     ///
     /// Some bugs need a certain startup, so at first only so many [sharers](Boot::sharers) have the same boot. Later

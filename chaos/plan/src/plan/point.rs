@@ -45,8 +45,8 @@ pub struct IoPoint {
     /// None for a thread's first operation.
     pub after: Option<IoOperation>,
     pub before: IoOperation,
-    /// A fault skips the node's points of this class before this one, counted from 1 since the plan's start. 0 in a
-    /// mere class, and in plans of earlier releases, whose classes the kernel then also matches.
+    /// A fault skips the node's points of this class before this one, counted from 1 since the plan's start. With 0,
+    /// any point of the class matches.
     pub occurrence: u32,
 }
 

@@ -40,7 +40,7 @@ use chaos_plan::facts::Payload;
 use chaos_plan::faults::{Limits, Order, Trouble};
 pub use chaos_plan::plan::Keep;
 use chaos_plan::plan::{OPEN_ENDED, Part, Plan, PlannedFault, PlannedOperation, Property};
-use chaos_property::{Execution, Phases, WAITS_PER_OPERATION};
+use chaos_property::{Execution, Phases};
 use clients::Client;
 use ending::Ending;
 pub use ending::{Outlook, Reading, Task};
@@ -279,10 +279,7 @@ impl<'a> Driver<'a> {
                 drains: plan.oracle.checks.contains(&Property::LOCK_LIVENESS),
                 tries_renewal: plan.oracle.lease.is_some() && plan.baseline.streak > 0,
                 releases_by_id: plan.target.releases_by_id(),
-                // Plans of earlier releases have neither check.
-                defers_releases: [Property::MUTUAL_EXCLUSION, Property::LOCK_LIVENESS]
-                    .iter()
-                    .any(|check| plan.oracle.checks.contains(check)),
+                defers_releases: plan.defers_lock_releases(),
             });
         }
         let workflow = workflow.map(|workflow| lossy::wrap(workflow, plan, &cluster.profile));
@@ -440,13 +437,7 @@ impl<'a> Driver<'a> {
                     script.listens(node);
                 }
             }
-            Event::Stalled(stall) => {
-                self.wait.add_stall(
-                    stall,
-                    self.plan.load.policy.timeouts.operation / WAITS_PER_OPERATION,
-                    now,
-                );
-            }
+            Event::Stalled(stall) => self.add_stall(stall),
         }
     }
 

@@ -206,6 +206,12 @@ impl Driver<'_> {
         self.wait.overdue(now).filter(|overdue| self.wait.noted == Some(overdue.stage))
     }
 
+    pub(super) fn add_stall(&mut self, stall: Stall) {
+        let tolerated =
+            self.plan.load.policy.timeouts.operation / chaos_property::WAITS_PER_OPERATION;
+        self.wait.add_stall(stall, tolerated, self.now);
+    }
+
     /// From now on only the usual times apply.
     pub fn end_overtime(&mut self) {
         self.wait.overtime = Nanos::ZERO;

@@ -7,7 +7,7 @@ use crate::{Rng, Value, Values};
 /// `["append", key, number]`. The answer is the same with the lists that were read. Every number is
 /// appended once, so reads show in which order the transactions took effect.
 ///
-/// Final reads are read-only transactions. Only the plans of earlier releases use `get` for them.
+/// Final reads are read-only transactions, unless a stored plan names `get` for them.
 pub const TRANSACTIONS: Profile = Profile {
     name: "txn",
     operations: &[TRANSACTION, Operation::read("get", 0).unmodelled()],

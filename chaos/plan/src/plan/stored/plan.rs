@@ -358,6 +358,15 @@ impl<'de> Deserialize<'de> for Plan {
 }
 
 impl Plan {
+    /// The same plan on the boot that was saved with a run. Runs of older releases have none.
+    #[must_use]
+    pub fn with_saved_boot(self, seed: Option<u64>) -> Plan {
+        match seed {
+            Some(seed) => self.with_boot(seed),
+            None => self.edited(|new| new.exact.boot = None),
+        }
+    }
+
     /// Sixteen hexadecimal digits that identify the plan: a hash of its JSON. The hash omits what plans of earlier releases
     /// did not have. It also omits pinned images, because a saved failure is meant to be tried on later builds.
     pub fn fingerprint(&self) -> String {

@@ -1,6 +1,6 @@
 //! The rules by which each release has executed plans.
 
-use crate::plan::Plan;
+use crate::plan::{Plan, Property};
 use serde::{Deserialize, Serialize};
 
 /// Raise the version with every change that makes a plan execute differently, and keep the old behaviour for stored plans
@@ -18,6 +18,12 @@ impl Rules {
 }
 
 impl Plan {
+    /// Whether a client goes on while its release of a lock is refused. The plans of the first releases have neither check.
+    pub fn defers_lock_releases(&self) -> bool {
+        let checks = [Property::MUTUAL_EXCLUSION, Property::LOCK_LIVENESS];
+        checks.iter().any(|check| self.oracle.checks.contains(check))
+    }
+
     /// Whether deadlines exclude the time that chaos adds: that of delayed messages, and that of the final reads.
     pub fn excludes_own_time(&self) -> bool {
         self.id.rules >= Rules(2)

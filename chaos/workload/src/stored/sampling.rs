@@ -3,7 +3,7 @@
 //! Campaigns and `regressions.jsonl` store seeds, so the rules of every release stay available. No other module names a
 //! version: it asks whether the rules have a feature.
 
-use super::{Workload, draw};
+use crate::{Workload, draw};
 use chaos_plan::plan::{Plan, Rules};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -37,78 +37,78 @@ impl Sampling {
     }
 
     /// The rules by which its plans are executed.
-    pub(super) fn rules(self) -> Rules {
+    pub(crate) fn rules(self) -> Rules {
         if self >= Sampling::V8 { Rules::CURRENT } else { Rules(1) }
     }
 
     /// Whether victims are eligible, and at most one run in ten is fault-free.
-    pub(super) fn ensures_faults(self) -> bool {
+    pub(crate) fn ensures_faults(self) -> bool {
         self >= Sampling::V2
     }
 
-    pub(super) fn has_long_faults(self) -> bool {
+    pub(crate) fn has_long_faults(self) -> bool {
         self >= Sampling::V2
     }
 
-    pub(super) fn has_stale_comparisons(self) -> bool {
+    pub(crate) fn has_stale_comparisons(self) -> bool {
         self >= Sampling::V2
     }
 
-    pub(super) fn has_compose_faults(self) -> bool {
+    pub(crate) fn has_compose_faults(self) -> bool {
         self >= Sampling::V3
     }
 
-    pub(super) fn has_truncated_responses(self) -> bool {
+    pub(crate) fn has_truncated_responses(self) -> bool {
         self >= Sampling::V4
     }
 
-    pub(super) fn has_medium_faults(self) -> bool {
+    pub(crate) fn has_medium_faults(self) -> bool {
         self >= Sampling::V4
     }
 
     /// Whether runs vary their keys, and clients slow down in long faults.
-    pub(super) fn varies_load(self) -> bool {
+    pub(crate) fn varies_load(self) -> bool {
         self >= Sampling::V4
     }
 
     /// Whether the drill leaves the nodes alive that faults name.
-    pub(super) fn drill_needs_victims(self) -> bool {
+    pub(crate) fn drill_needs_victims(self) -> bool {
         self >= Sampling::V4
     }
 
     /// Whether sampled options that slow a recovery down extend its deadline.
-    pub(super) fn allows_for_slow_options(self) -> bool {
+    pub(crate) fn allows_for_slow_options(self) -> bool {
         self >= Sampling::V5
     }
 
     /// Whether long times in the workload's own options extend the default deadlines.
-    pub(super) fn allows_for_long_timeouts(self) -> bool {
+    pub(crate) fn allows_for_long_timeouts(self) -> bool {
         self >= Sampling::V7
     }
 
     /// Whether the defaults have the checks of locks and transfers, keys that stay undecided, and a protocol's own `settle`.
-    pub(super) fn has_final_checks(self) -> bool {
+    pub(crate) fn has_final_checks(self) -> bool {
         self >= Sampling::V5
     }
 
-    pub(super) fn has_concurrent_baseline(self) -> bool {
+    pub(crate) fn has_concurrent_baseline(self) -> bool {
         self >= Sampling::V6
     }
 
     /// Whether faults only wait for events that the user's server can report.
-    pub(super) fn awaits_possible_events(self) -> bool {
+    pub(crate) fn awaits_possible_events(self) -> bool {
         self >= Sampling::V5
     }
 
-    pub(super) fn polls_once(self) -> bool {
+    pub(crate) fn polls_once(self) -> bool {
         self >= Sampling::V5
     }
 
-    pub(super) fn has_silent_drills(self) -> bool {
+    pub(crate) fn has_silent_drills(self) -> bool {
         self >= Sampling::V5
     }
 
-    pub(super) fn reads_in_transactions(self) -> bool {
+    pub(crate) fn reads_in_transactions(self) -> bool {
         self >= Sampling::V5
     }
 

@@ -118,7 +118,7 @@ pub fn from_public(execution: Execution) -> Recorded {
 }
 
 /// Applies a check that reads facts to a public run.
-pub fn check(run: &Run<'_>, check: fn(&RecordedRun<'_>) -> Verdict) -> Verdict {
+pub fn with_facts(run: &Run<'_>, check: fn(&RecordedRun<'_>) -> Verdict) -> Verdict {
     let recorded = from_public(run.execution.clone());
     check(&RecordedRun::new(&recorded, run.timeline, run.terms, run.budget))
 }
