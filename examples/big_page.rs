@@ -16,7 +16,7 @@ mod browser;
 
 use browser::Browser;
 use chaos::check::{Outcome, Verdict};
-use chaos::story::Run;
+use chaos::explanation::Run;
 use chaos_cli::report::{folder, html};
 use chaos_node::{Nanos, Rng};
 use chaos_property::Execution;

@@ -35,7 +35,7 @@ pub use chaos_replicated as replicated;
 pub use simulation::{Simulation, sim};
 #[doc(hidden)]
 pub use {
-    chaos_check::{check, finding, properties, story, testing},
+    chaos_check::{check, explanation, finding, properties, testing},
     chaos_client as client,
     chaos_logs::{crash_reports, election, stack_trace},
     chaos_network::{self as network, clock},

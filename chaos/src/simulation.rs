@@ -2,11 +2,11 @@
 
 use crate::check::{Outcome, Property, Status, Verdict, Violation, check, foremost, noticed};
 use crate::diagnostic::Diagnostic;
+use crate::explanation::{Run, counterexample_size, words};
 use crate::plan::Plan;
 use crate::search::simulated_scripts;
 use crate::seeds::{FILE, Seeds};
 use crate::shrink::{Deadline, Interrupt, Trials, shrink};
-use crate::story::{Run, counterexample_size, words};
 use crate::targets::Targets;
 use crate::workload::{Workload, draw, load};
 use crate::world::WorldKind;

@@ -16,13 +16,13 @@ use anyhow::anyhow;
 use chaos::check::{check, foremost};
 use chaos::experiment::measurement::measure;
 use chaos::experiment::{Context, Experiment};
+use chaos::explanation::Run;
+use chaos::explanation::counterexample_size;
+use chaos::explanation::machine::{explanation, narrowed_dimensions};
 use chaos::facts::Recorded;
 use chaos::finding::failures;
 use chaos::plan::{Plan, Size};
 use chaos::shrink::{self, Deadline, Goal, Shrunk, Trials};
-use chaos::story::Run;
-use chaos::story::counterexample_size;
-use chaos::story::machine::{explanation, narrowed_dimensions};
 use chaos::targets::Targets;
 use chaos::text::one_line;
 use chaos::world::{World, WorldKind};
@@ -255,7 +255,7 @@ fn trial_counter() -> impl Fn(&CampaignEvent) + Sync {
         if lines.fetch_max(due, Relaxed) < due {
             let phase = match event {
                 CampaignEvent::IsAt { status, time, .. } => {
-                    format!(" at {}, {status}", chaos::story::words::span(*time))
+                    format!(" at {}, {status}", chaos::explanation::words::span(*time))
                 }
                 _ => String::new(),
             };

@@ -1,9 +1,9 @@
 //! What a fix of a violation needs, as a few kB of data.
 
 use chaos::check::Violation;
+use chaos::explanation::{self, Run};
 use chaos::facts::log_times::{self, OUTPUT};
 use chaos::facts::notes::Exchange;
-use chaos::story::{self, Run};
 use chaos::text;
 use chaos_node::{Nanos, Observation};
 use chaos_property::Timeline;
@@ -137,8 +137,8 @@ fn rows(story: &Story<'_>) -> Vec<RowReport> {
 }
 
 fn operations(run: &Run<'_>, violation: &Violation, time: Nanos) -> Vec<OperationReport> {
-    let mut all = story::operations(&Timeline::of(run.execution));
-    story::name_nodes(&mut all, &run.names());
+    let mut all = explanation::operations(&Timeline::of(run.execution));
+    explanation::name_nodes(&mut all, &run.names());
     let (mut blamed, exchanges) = (run.blamed(violation, &all), Exchange::all(run.execution));
     // A checker names only the state from which its operations start, and not the write that made it.
     if let Some(last) = all.iter().rfind(|operation| blamed.contains(&operation.index)) {
@@ -153,7 +153,7 @@ fn operations(run: &Run<'_>, violation: &Violation, time: Nanos) -> Vec<Operatio
     let matter = all.into_iter().filter(|operation| {
         if blamed.is_empty() { operation.call <= time } else { blamed.contains(&operation.index) }
     });
-    let report = |operation: story::Operation| {
+    let report = |operation: explanation::Operation| {
         let end = run
             .execution
             .history
@@ -187,8 +187,8 @@ fn log(run: &Run<'_>, moments: &[u64]) -> Vec<LineReport> {
             Observation::Note { text, .. } => short(text),
             Observation::Role { role, term } => run.vocabulary().apply(&format!(
                 "is {}{}",
-                story::words::role(*role),
-                story::words::term("in", *term)
+                explanation::words::role(*role),
+                explanation::words::term("in", *term)
             )),
             _ => return None,
         };

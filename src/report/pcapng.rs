@@ -3,8 +3,8 @@
 //! Each packet appears once, when it was sent, and its comment says what became of it. The run begins in 1970, so
 //! `frame.time_epoch` is the time of all other reports.
 
+use chaos::explanation::{Run, words};
 use chaos::facts::capture::{Capture, Packet, SNAP_LENGTH};
-use chaos::story::{Run, words};
 use chaos::text::one_line;
 use chaos_property::{Drop, FaultRecord};
 use pcap_file::DataLink;

@@ -6,8 +6,8 @@ use crate::record::{
 };
 use chaos::check::control::Cause;
 use chaos::diagnostic::Severity;
+pub(crate) use chaos::explanation::words::{at, count, fault, grouped, note, role, span, status};
 use chaos::shrink::have_same_words;
-pub(crate) use chaos::story::words::{at, count, fault, grouped, note, role, span, status};
 use chaos::text;
 use chaos::vocabulary::Vocabulary;
 use chaos::world::WorldKind;

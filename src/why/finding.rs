@@ -3,7 +3,7 @@
 use super::curve::{Curve, Interval, Tally, pooled};
 use chaos::check::ViolationKind;
 use chaos::driver::Keep;
-use chaos::story::words;
+use chaos::explanation::words;
 use chaos::text;
 use chaos_node::NodeId;
 use chaos_property::{Execution, FaultRecord};

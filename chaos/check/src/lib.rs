@@ -6,9 +6,9 @@
 #![allow(missing_docs, reason = "only the other crates of chaos use it")]
 
 pub mod check;
+pub mod explanation;
 pub mod finding;
 pub mod properties;
-pub mod story;
 pub mod testing;
 #[cfg(test)]
 mod tests;

@@ -5,7 +5,7 @@
 //! banner, and the last lines of a startup never belong to it, because they say how far the node got.
 
 use crate::graph::{Graph, Kind, Step};
-use chaos_check::story::Outcome;
+use chaos_check::explanation::Outcome;
 use rustc_hash::FxHashSet;
 
 /// A startup with at most this many lines has no banner.

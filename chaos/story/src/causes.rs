@@ -3,7 +3,7 @@
 use crate::graph::{Delivery, Graph, Kind, MILLISECOND, Step};
 use crate::words::{Key, key, split};
 use crate::{Source, Span, Style};
-use chaos_check::story::words::span;
+use chaos_check::explanation::words::span;
 use chaos_client::Completion;
 use chaos_node::{Nanos, NodeId, Observation, Role};
 use rustc_hash::{FxHashMap, FxHashSet};

@@ -3,7 +3,7 @@
 use crate::rows::styled;
 use crate::words::clipped;
 use crate::{Line, Span, Style};
-use chaos_check::story::words::{at, grouped};
+use chaos_check::explanation::words::{at, grouped};
 use chaos_plan::facts::steps::{Io, Listing};
 
 /// `[write log, fsync]`. `is_last` says that no later fsync of the step covers these writes.

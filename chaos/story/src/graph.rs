@@ -4,7 +4,7 @@ use crate::state::State;
 use crate::words::{Key, Words, clipped};
 use crate::{Source, Span};
 use chaos_check::check::Violation;
-use chaos_check::story::{Operation, Run};
+use chaos_check::explanation::{Operation, Run};
 use chaos_node::{Nanos, NodeId, Observation, Reply};
 use chaos_plan::facts::steps::{Io, Listing};
 use chaos_plan::plan::Names;

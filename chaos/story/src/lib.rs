@@ -35,7 +35,7 @@ pub use payload::message_kind;
 pub use select::MAX_ROWS;
 
 use chaos_check::check::Violation;
-use chaos_check::story::Run;
+use chaos_check::explanation::Run;
 use chaos_node::{Nanos, NodeId, Role, Value};
 use graph::Graph;
 use std::ops::Range;

@@ -4,8 +4,8 @@ use crate::graph::{Call, Change, Delivery, Graph, Kind, MILLISECOND, Message, St
 use crate::words::clipped;
 use crate::{Arrow, Emphasis, Hidden, Lane, Line, Row, RowKind, Source, Span, Status, Style};
 use crate::{Subject, disk};
-use chaos_check::story::Outcome;
-use chaos_check::story::words::{count, span};
+use chaos_check::explanation::Outcome;
+use chaos_check::explanation::words::{count, span};
 use chaos_node::{Nanos, NodeId, Observation, Reply, Value};
 use chaos_plan::facts::steps::{Io, NO_TIMERS, TIMERS};
 use chaos_plan::faults::kill;

@@ -4,7 +4,7 @@ use crate::graph::{Change, Fact, Graph, Kind, Step};
 use crate::payload::{is_severe, with_short_ids, without_time};
 use crate::words::{Key, Words, clipped, key};
 use crate::{Entry, Source};
-use chaos_check::story::{columns, words};
+use chaos_check::explanation::{columns, words};
 use chaos_node::{LeaseFact, Nanos, Observation, Role, Stance};
 use chaos_plan::facts::notes::EPISODE;
 use rustc_hash::FxHashMap;

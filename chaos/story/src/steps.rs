@@ -7,7 +7,7 @@ use crate::graph::{
 use crate::payload::{UsedFields, binary_shape, message_kind, with_short_ids};
 use crate::words::clipped;
 use chaos_check::check::Violation;
-use chaos_check::story::{self, Run};
+use chaos_check::explanation::{self, Run};
 use chaos_client::Completion;
 use chaos_node::{Nanos, NodeId, Observation, OperationId, Reply};
 use chaos_plan::facts::capture::{CLOSING, RETRANSMITTED, is_handshake};

@@ -13,12 +13,12 @@ use chaos::check::{
     Costs, Outcome, Reactions, Violation, diagnostics, excused_losses, foremost, missed_reaction,
     noticed, recoveries,
 };
+use chaos::explanation::Run;
 use chaos::facts::Recorded;
 use chaos::facts::notes::SuiteResult;
 use chaos::faults::before_drill;
 use chaos::plan::{Machine, Plan};
 use chaos::search::Progress;
-use chaos::story::Run;
 use chaos::world::WorldKind;
 use chaos_checker::EventType;
 use chaos_node::Nanos;

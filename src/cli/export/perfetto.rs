@@ -6,7 +6,7 @@
 use super::Format;
 use crate::report::folder::{SavedMessages, SavedRun, messages, read_without_messages};
 use chaos::check::Verdict;
-use chaos::story::{
+use chaos::explanation::{
     self, Operation, elections, leases, operations, outage_name, outages, roles, words,
 };
 use chaos::text;
@@ -30,7 +30,7 @@ fn write(run: &Path, out: &mut dyn Write) -> anyhow::Result<Option<String>> {
     let saved = read_without_messages(run)?;
     let execution = &saved.execution;
     let timeline = Timeline::of(execution);
-    let nodes: Vec<NodeId> = story::nodes(execution, saved.plan.nodes).collect();
+    let nodes: Vec<NodeId> = explanation::nodes(execution, saved.plan.nodes).collect();
     let mut trace = Trace::new(out, &nodes)?;
     write_run(&mut trace, &saved, &timeline)?;
     write_nodes(&mut trace, execution, &timeline, &nodes)?;

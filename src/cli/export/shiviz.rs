@@ -9,7 +9,7 @@
 use super::Format;
 use crate::report::folder::{lines, messages};
 use anyhow::anyhow;
-use chaos::story::words;
+use chaos::explanation::words;
 use chaos::text;
 use chaos_node::{Nanos, NodeId, Observation};
 use chaos_property::{MessageRecord, Traced};

@@ -6,7 +6,7 @@ use crate::cli::say::say;
 use crate::platform::exact::builds::{self, Cache, Entry, MB};
 use crate::platform::image::{self, Cached, Store};
 use anyhow::Context;
-use chaos::story::words::count;
+use chaos::explanation::words::count;
 use jiff::ZonedDateTime;
 use std::time::SystemTime;
 

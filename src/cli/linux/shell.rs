@@ -5,7 +5,7 @@ use crate::cli::say::complain;
 use crate::platform::process::cluster::{Activity, Keys, Question, Screen, Size, Stdin};
 use crate::platform::process::find_program;
 use anyhow::anyhow;
-use chaos::story::words;
+use chaos::explanation::words;
 use chaos_node::{Nanos, NodeId};
 use nix::errno::Errno;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};

@@ -1,6 +1,6 @@
 //! Transactions that depend on each other in a circle: a box for each, and an arrow for each dependency.
 
-use chaos::story::Operation;
+use chaos::explanation::Operation;
 use chaos::text;
 use chaos_property::Cycle;
 use maud::{Html, html};
@@ -49,7 +49,7 @@ pub(super) fn name(cycle: Option<&Cycle>, operation: &Operation) -> String {
 #[cfg(test)]
 mod tests {
     use super::{circle, name};
-    use chaos::story::{Operation, Outcome};
+    use chaos::explanation::{Operation, Outcome};
     use chaos_checker::Value;
     use chaos_checker::transactions::{Dependency, Relation};
     use chaos_node::Nanos;

@@ -9,12 +9,12 @@
 
 use crate::report::words;
 use chaos::check::{self, Violation};
-use chaos::facts::LogLine;
-use chaos::plan::Property;
-use chaos::story::{self, Run, columns};
-use chaos::story::{
+use chaos::explanation::{self, Run, columns};
+use chaos::explanation::{
     Operation, Outcome, elections, followed, leases, nodes, outage_name, outages, roles,
 };
+use chaos::facts::LogLine;
+use chaos::plan::Property;
 use chaos::text::bare;
 use chaos::{facts::log_times, plan, text};
 use chaos_node::{LeaseFact, Nanos, NodeId, Observation, OperationId, Role};
@@ -189,7 +189,7 @@ impl Data {
         sorted.sort_by_key(|operation| operation.call);
         let guilty = &violation.map_or(Vec::new(), |violation| run.blamed(violation, operations));
         let names = run.names();
-        let ids = story::operation_ids(sorted.iter().copied(), run.plan);
+        let ids = explanation::operation_ids(sorted.iter().copied(), run.plan);
         Data {
             nodes,
             names: names.services().to_vec(),
@@ -415,7 +415,7 @@ impl Spans {
                     node.0,
                     6,
                     0,
-                    format!("follows {leader}{}", story::words::term("in", term)),
+                    format!("follows {leader}{}", explanation::words::term("in", term)),
                 );
             }
         }
@@ -596,7 +596,7 @@ mod tests {
     use super::{Data, MOST_NAMES, MOST_TEXT, Texts, nearest};
     use base64::Engine;
     use base64::engine::general_purpose::STANDARD;
-    use chaos::story;
+    use chaos::explanation;
     use chaos::testing::{self, Sample};
     use chaos_node::{LeaseFact, Nanos, NodeId, Observation, OperationId};
     use chaos_property::Traced;
@@ -605,7 +605,7 @@ mod tests {
 
     /// What a browser decodes.
     fn data(sample: &Sample) -> Value {
-        let operations = story::operations(&sample.run().timeline());
+        let operations = explanation::operations(&sample.run().timeline());
         let window = Nanos::from_millis(1_400)..Nanos::from_millis(1_800);
         let data = Data::of(&sample.run(), &operations, window, Nanos::from_millis(4_010));
         let bytes = STANDARD.decode(crate::report::html::compressed(&data)).unwrap();
@@ -633,7 +633,7 @@ mod tests {
     fn operations_and_messages_are_complete() {
         let sample = testing::stale_read();
         let data = data(&sample);
-        let operations = story::operations(&sample.run().timeline());
+        let operations = explanation::operations(&sample.run().timeline());
         let calls: Vec<i64> = operations.iter().map(|op| op.call.0 as i64 / 1_000).collect();
         assert_eq!(sums(&data["operations"]["call"]), calls);
         let said = texts(&data, &data["operations"]["text"]);

@@ -4,7 +4,7 @@ use super::counterexample::{Attempts, Source, drawn};
 use super::{Stage, page};
 use crate::record::Status;
 use crate::report::words;
-use chaos::story::Operation;
+use chaos::explanation::Operation;
 use chaos::text;
 use chaos_checker::Retold;
 use chaos_node::Nanos;

@@ -1,7 +1,7 @@
 //! The machine of an exact run: what a failure needs of it, and the stacks of threads.
 
+use chaos::explanation::{Run, machine};
 use chaos::facts::machine_log::MachineLog;
-use chaos::story::{Run, machine};
 use chaos::text;
 use maud::{Html, html};
 

@@ -9,10 +9,10 @@ use crate::report::words;
 use chaos::check::PropertyExt;
 use chaos::check::allowed_loss::Excused;
 use chaos::check::{Outcome, Verdict, Violation};
+use chaos::explanation::Run;
+use chaos::explanation::{self, Operation};
 use chaos::finding::failures;
 use chaos::plan::{Names, Property};
-use chaos::story::Run;
-use chaos::story::{self, Operation};
 use chaos::text;
 use chaos::workload::steps_of;
 use chaos_node::{Nanos, NodeId};
@@ -85,7 +85,7 @@ pub(crate) fn with_title(page: &str, title: &str) -> String {
 
 /// The page of a run: one self-contained file.
 pub fn run_page(run: &Run<'_>) -> String {
-    let mut operations = story::operations(&Timeline::of(run.execution));
+    let mut operations = explanation::operations(&Timeline::of(run.execution));
     let violation = run.violation();
     let guilty: BTreeSet<u64> =
         violation.map_or(BTreeSet::new(), |v| run.blamed(v, &operations).into_iter().collect());
@@ -93,7 +93,7 @@ pub fn run_page(run: &Run<'_>) -> String {
     let window = window(run, violation, &about);
     let data = Data::of(run, &operations, window.clone(), end(run));
     let names = run.names();
-    story::name_nodes(&mut operations, &names);
+    explanation::name_nodes(&mut operations, &names);
     let story = violation.and_then(|violation| Story::of(run, violation));
     // A test is one operation without faults, and only its output says something.
     let has_cluster = !run.plan.target.is_test();
@@ -222,7 +222,7 @@ fn header(run: &Run<'_>, violation: Option<&Violation>, has_story: bool) -> Html
                 p.demands { "This run " (with_code(&excused.note().to_string())) "." }
             }
             @if let Some(violation) = violation {
-                (machine::cause(&story::machine::explanation(run.plan, run.execution)))
+                (machine::cause(&explanation::machine::explanation(run.plan, run.execution)))
                 @if !run.plan.oracle.allowed_loss.is_some_and(|loss| loss.weakens(violation.property)) {
                     p.demands { (with_code(&run.vocabulary().apply(violation.property.demands()))) }
                 }

@@ -4,7 +4,7 @@
 use super::with_code;
 use crate::report::words;
 use crate::why::{Finding, Interval, injected, of};
-use chaos::story::{self, Run};
+use chaos::explanation::{self, Run};
 use chaos::text;
 use chaos_node::Nanos;
 use chaos_property::Timeline;
@@ -84,7 +84,7 @@ fn plot(run: &Run<'_>, finding: &Finding) -> Html {
             style="display: block; width: 100%; min-width: 640px; font-size: 11px; fill: var(--dim)" {
             @for fault in &run.execution.faults {
                 @if let Some(from) = fault.applied {
-                    (band(from, fault.ended.unwrap_or(end), "fill: var(--band); opacity: 0.22", &story::words::fault(fault)))
+                    (band(from, fault.ended.unwrap_or(end), "fill: var(--band); opacity: 0.22", &explanation::words::fault(fault)))
                 }
             }
             @for percent in [0, 50, 100] {
@@ -118,7 +118,7 @@ fn events(run: &Run<'_>, finding: &Finding, jump: Interval) -> Html {
     let earlier = run.execution.faults.iter().filter(|fault| {
         fault.applied.is_some_and(|at| at < from) && fault.ended.is_none_or(|at| at >= from)
     });
-    let operations = story::operations(&Timeline::of(run.execution));
+    let operations = explanation::operations(&Timeline::of(run.execution));
     let operations = operations.iter().filter(|op| op.overlaps(&(from..to)));
     let operations = operations.map(|op| {
         let until = op.ret.map_or("the end".to_owned(), words::at);
@@ -135,8 +135,8 @@ fn events(run: &Run<'_>, finding: &Finding, jump: Interval) -> Html {
         Some(format!("{} {}", line.traced.node, words::note(&line, run.vocabulary())?))
     });
     html! {
-        (lines("Faults injected in this interval", &injected(run.execution, jump).map(story::words::fault).collect::<Vec<_>>()))
-        (lines("Faults under way", &earlier.map(story::words::fault).collect::<Vec<_>>()))
+        (lines("Faults injected in this interval", &injected(run.execution, jump).map(explanation::words::fault).collect::<Vec<_>>()))
+        (lines("Faults under way", &earlier.map(explanation::words::fault).collect::<Vec<_>>()))
         (lines("Operations under way", &operations.collect::<Vec<_>>()))
         (lines("Events of nodes", &notes.collect::<Vec<_>>()))
         @for (node, log) in finding.logs.iter().flatten() {

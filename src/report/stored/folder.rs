@@ -30,13 +30,13 @@ use crate::report::{html, pcapng, words};
 #[cfg(backend)]
 use crate::why::Finding;
 use chaos::check::{Outcome, foremost};
+use chaos::explanation::Run;
 use chaos::facts::capture::Capture;
 use chaos::facts::written::{self, Change, Content, Written};
 use chaos::facts::{Recorded, stored};
 use chaos::plan::Plan;
 use chaos::plan::by_session;
 use chaos::plan::stored::{PLAN_VERSION, with_detail};
-use chaos::story::Run;
 use chaos::text::one_line;
 use chaos::world::WorldKind;
 use chaos_checker::Event;

@@ -9,7 +9,7 @@ use crate::protocol::{Report, Run, Time};
 use crate::schedule::Schedule;
 use crate::settings::{Detection, Settings};
 use chaos_backend_process::cluster::{Activity, Keys, Question, Screen};
-use chaos_check::story::words::span;
+use chaos_check::explanation::words::span;
 use chaos_node::Nanos;
 use chaos_plan::plan::Plan;
 use std::io;

@@ -2,7 +2,7 @@
 
 use super::plan;
 use crate::check::{Outcome, Verdict, check};
-use crate::story::Run;
+use crate::explanation::Run;
 use chaos_checker::{Budget, Event, EventType, Value};
 use chaos_node::{Digest, Nanos, NodeId, Observation, Rng, Role};
 use chaos_plan::facts::Recorded;

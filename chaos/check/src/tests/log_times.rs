@@ -1,6 +1,6 @@
 //! The lines of logs in the story of a run.
 
-use crate::story::columns::{self, Look};
+use crate::explanation::columns::{self, Look};
 use crate::testing;
 use chaos_node::{Nanos, NodeId};
 use chaos_plan::facts;

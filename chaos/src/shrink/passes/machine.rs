@@ -2,11 +2,11 @@
 
 use super::{MAX_SCHEDULES, Shrinker};
 use crate::experiment::vary::{Fork, reschedule};
+use crate::explanation::machine::MANY_EVENTS;
 use crate::facts::machine_log::MachineLog;
 use crate::plan::{Dimension, Machine, Plan};
 use crate::shrink::{have_same_words, reseeded};
 use crate::stack_trace::source_lines;
-use crate::story::machine::MANY_EVENTS;
 use std::time::Duration;
 
 /// Any change can hide a failure that depends on random numbers, and would then seem to be its cause. So an ordinary

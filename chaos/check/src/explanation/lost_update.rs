@@ -73,7 +73,7 @@ impl LostUpdate {
 #[cfg(test)]
 mod tests {
     use super::LostUpdate;
-    use crate::story::operations;
+    use crate::explanation::operations;
     use crate::testing::Clients;
     use chaos_checker::Value;
     use chaos_property::Timeline;
