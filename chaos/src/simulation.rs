@@ -279,7 +279,7 @@ impl Runs {
         let sentence = format!("{} violated {}: {summary}", self.name(), violation.property);
         let run = Run { plan, execution, outcomes, replay: "", world: WorldKind::Sim.name() };
         let story = run.violation().and_then(|shown| Story::of(&run, shown));
-        let story = story.as_ref().map(chaos_story::text::lines).unwrap_or_default().join("\n");
+        let story = story.as_ref().map_or_default(chaos_story::text::lines).join("\n");
         (
             sentence,
             format!("shrunk to {}:\n\n{story}", counterexample_size(plan, execution, outcomes)),

@@ -115,8 +115,7 @@ fn by_task(all: &Command) -> String {
         text += &format!("{task}:\n");
         for name in names {
             let about = all.find_subcommand(name).and_then(Command::get_about);
-            text +=
-                &format!("  {name:<13}{}\n", about.map(ToString::to_string).unwrap_or_default());
+            text += &format!("  {name:<13}{}\n", about.map_or_default(ToString::to_string));
         }
         text.push('\n');
     }

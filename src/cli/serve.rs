@@ -174,7 +174,7 @@ fn is_address(host: &str) -> bool {
 /// The names in the path of a URL. `None` if one of them could lead out of the folder.
 fn names(url: &str) -> Option<Vec<String>> {
     let path = url.strip_prefix('/')?;
-    let path = path.strip_suffix('/').unwrap_or(path);
+    let path = path.trim_suffix('/');
     if path.is_empty() {
         return (url == "/").then(Vec::new);
     }

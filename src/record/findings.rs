@@ -108,7 +108,7 @@ impl<'a> Finding<'a> {
             id: self.id.clone(),
             title: self.title.to_string(),
             before,
-            witnesses: self.cause.map(|cause| cause.witnesses.clone()).unwrap_or_default(),
+            witnesses: self.cause.map_or_default(|cause| cause.witnesses.clone()),
             needs_proof: self.needs_proof,
             sources: None,
         }

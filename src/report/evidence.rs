@@ -112,7 +112,7 @@ impl EvidenceReport {
             sentence: violation.summary.clone(),
             time: time.0,
             facts: last(facts),
-            story: Story::of(run, violation).as_ref().map(rows).unwrap_or_default(),
+            story: Story::of(run, violation).as_ref().map_or_default(rows),
             operations,
             faults: last(faults),
             log: log(run, &moments),

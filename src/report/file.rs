@@ -37,7 +37,7 @@ pub enum FolderError {
     #[error(
         "{}: has only {found} of the campaign's {stated} {noun}{}. Restore the file, or run a new campaign",
         .path.display(),
-        .line.map(|line| format!(", and line {line} is damaged")).unwrap_or_default()
+        .line.map_or_default(|line| format!(", and line {line} is damaged"))
     )]
     RunsLost { path: PathBuf, line: Option<usize>, found: u64, stated: u64, noun: &'static str },
     #[error(

@@ -441,7 +441,7 @@ fn finding(finding: &Finding<'_>, end: &CampaignEnd) -> FindingReport {
         verify: finding.verify(),
         remarks: remarks(finding),
         evidence: evidence(finding, end),
-        steps: finding.counterexample().map(|shrunk| shrunk.steps.clone()).unwrap_or_default(),
+        steps: finding.counterexample().map_or_default(|shrunk| shrunk.steps.clone()),
     }
 }
 
@@ -473,7 +473,7 @@ fn failure(cluster: &Cluster<'_>, end: &CampaignEnd) -> FailureReport {
         folder: run.folder.as_ref().map(|folder| folder.display().to_string()),
         replay: run.replay.clone(),
         shrunk: end.shrunk(&violation.kind()).map(|shrunk| shrunk.replay.clone()),
-        cause: end.shrunk(&violation.kind()).map(|shrunk| shrunk.cause.clone()).unwrap_or_default(),
+        cause: end.shrunk(&violation.kind()).map_or_default(|shrunk| shrunk.cause.clone()),
         seeds: cluster.failures.iter().take(MOST).map(seed).collect(),
     }
 }

@@ -360,7 +360,7 @@ impl System for Server {
         for (name, value) in self.assigned.get_or_init(|| assignments::of(&self.plan)) {
             known.add_named(name, value);
         }
-        for value in cluster.first().map(|at| self.ids.issued(at)).unwrap_or_default() {
+        for value in cluster.first().map_or_default(|at| self.ids.issued(at)) {
             known.add(&value);
         }
         known.into_texts()
@@ -390,7 +390,7 @@ impl System for Server {
         let has_commands = self.plan.setup.iter().any(|step| step.detailed().run.is_some());
         let shell = has_commands.then(|| {
             let first = self.launch(&cluster[0]).processes.into_iter().next();
-            let env = first.map(|process| process.env).unwrap_or_default();
+            let env = first.map_or_default(|process| process.env);
             rules::setup::Shell { runner: runner.clone(), env }
         });
         let commands = (!rules.command.is_empty())

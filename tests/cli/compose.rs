@@ -29,7 +29,7 @@ struct Project {
 
 impl Project {
     fn empty() -> Project {
-        let kernel = kernel::find(None).map(|kernel| kernel.path).unwrap_or_default();
+        let kernel = kernel::find(None).map_or_default(|kernel| kernel.path);
         Project { home: Home::new(), user: None, kernel }
     }
 

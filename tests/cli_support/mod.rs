@@ -86,8 +86,7 @@ impl Home {
     /// Runs the program with a cache of its own. The line is split at spaces, and `rest` is not.
     #[cfg(backend)]
     pub(crate) fn uncached(&self, line: &str, rest: &[&str]) -> Ended {
-        let kernel =
-            chaos_cli::exact::kernel::find(None).map(|kernel| kernel.path).unwrap_or_default();
+        let kernel = chaos_cli::exact::kernel::find(None).map_or_default(|kernel| kernel.path);
         let mut command = self.command(&line.split(' ').collect::<Vec<_>>());
         command
             .args(rest)

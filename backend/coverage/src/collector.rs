@@ -76,7 +76,7 @@ impl Collector {
 
     /// The unit of a program or library that a node executes, if it has the user's code. `root` is its image, or `/`.
     pub fn program(&self, root: &Path, path: &Path) -> Option<usize> {
-        let (file, state) = (root.join(path.strip_prefix("/").unwrap_or(path)), &mut *self.state());
+        let (file, state) = (root.join(path.trim_prefix("/")), &mut *self.state());
         if let Some(known) = state.programs.get(&file) {
             return *known;
         }

@@ -54,7 +54,7 @@ impl Covering {
             root.join(inside).symlink_metadata().is_ok_and(|file| file.len() == size)
         });
         let files = Vec::from_iter(roots.iter().map(|root| root.join(inside)));
-        if files.windows(2).any(|pair| fs::read(&pair[0]).ok() != fs::read(&pair[1]).ok()) {
+        if files.array_windows().any(|[one, next]| fs::read(one).ok() != fs::read(next).ok()) {
             self.collector.ambiguous(&files, path);
             return None;
         }

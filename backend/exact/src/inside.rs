@@ -37,7 +37,7 @@ pub(super) fn settle(order: &Order) -> io::Result<Opened> {
     );
     mount(Some("files"), &root, Some("overlay"), MsFlags::empty(), Some(layers.as_str()))?;
     if let Some(images) = &order.images {
-        let inside = |path: &Path| root.join(path.strip_prefix("/").unwrap_or(path));
+        let inside = |path: &Path| root.join(path.trim_prefix("/"));
         fs::create_dir(inside(Path::new(GUEST_FILES)))?;
         bind(&inside(images), &inside(Path::new(GUEST_FILES)))?;
     }
@@ -111,7 +111,7 @@ fn hide(directory: &Path, root: &Path, kept: &Path, visible: &[PathBuf]) -> io::
     if visible.iter().any(|path| path == directory) {
         return Ok(());
     }
-    let place = root.join(directory.strip_prefix("/").unwrap_or(directory));
+    let place = root.join(directory.trim_prefix("/"));
     fs::create_dir_all(&place)?;
     bind(&place, kept)?;
     memory(&place)?;

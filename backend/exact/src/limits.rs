@@ -117,12 +117,12 @@ impl Overrun {
                 event.program,
                 self.used.as_secs(),
                 event.thread,
-                event.frame().map(|frame| format!(" at {frame}")).unwrap_or_default()
+                event.frame().map_or_default(|frame| format!(" at {frame}"))
             );
         }
         let busiest = log.events.first().map_or("the guest's kernel was busy".to_owned(), |it| {
             let verb = if self.activity == Activity::Polling { "spins" } else { "was busy" };
-            let place = it.frame().map(|frame| format!(" at {frame}")).unwrap_or_default();
+            let place = it.frame().map_or_default(|frame| format!(" at {frame}"));
             format!("thread {} of `{}` {verb}{place}", it.thread, it.program)
         });
         let how = if self.activity == Activity::Polling { " without progress" } else { "" };

@@ -69,7 +69,7 @@ pub(super) fn announce(log: &[u8]) {
     static ANNOUNCED: Once = Once::new();
     let (log, _) = events::read(log, Some(&Symbols::default()));
     if let Some(event) = log.events.first() {
-        let place = event.frame().map(|frame| format!(" at {frame}")).unwrap_or_default();
+        let place = event.frame().map_or_default(|frame| format!(" at {frame}"));
         let text = format!(
             "note: thread {} of `{}` spins{place}, which makes runs slow: let that loop sleep",
             event.thread, event.program

@@ -32,8 +32,7 @@ impl Load {
 
     /// A warning for a campaign that starts with fewer clusters than usual.
     pub(crate) fn warning(&self, clusters: usize, usual: usize) -> String {
-        let average =
-            self.average.as_ref().map(|it| format!("load average {it}, ")).unwrap_or_default();
+        let average = self.average.as_ref().map_or_default(|it| format!("load average {it}, "));
         format!(
             "the machine is busy ({average}a thread gets {} % of a CPU): starting with {clusters} clusters \
              at once instead of {usual}",

@@ -29,7 +29,7 @@ pub(crate) fn own_listeners(pids: &[i32]) -> BTreeSet<SocketAddr> {
         let inode = row.split_whitespace().nth(9).unwrap_or_default();
         open.contains(Path::new(&format!("socket:[{inode}]")))
     };
-    let table = pids.first().map(|pid| sockets(*pid, "tcp")).unwrap_or_default();
+    let table = pids.first().map_or_default(|pid| sockets(*pid, "tcp"));
     table.lines().filter(is_own).filter_map(listener).collect()
 }
 

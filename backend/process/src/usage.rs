@@ -6,5 +6,5 @@ use std::time::Duration;
 
 /// The CPU time of this process so far, which includes the switch.
 pub fn cpu_time() -> Nanos {
-    clock_gettime(ClockId::CLOCK_PROCESS_CPUTIME_ID).map(Duration::from).unwrap_or_default().into()
+    clock_gettime(ClockId::CLOCK_PROCESS_CPUTIME_ID).map_or_default(Duration::from).into()
 }

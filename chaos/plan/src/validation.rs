@@ -115,7 +115,7 @@ impl Plan {
                 "noise[{index}]: expected a time of at most {MAX_DURATION}, found {at}"
             ));
         }
-        match self.exact.noise.windows(2).position(|pair| pair[0].at > pair[1].at) {
+        match self.exact.noise.array_windows().position(|[one, next]| one.at > next.at) {
             Some(index) => Err(format!(
                 "noise[{}]: is earlier than the entry before it: sort them by `at`",
                 index + 1

@@ -53,7 +53,7 @@ impl Vocabulary {
 
     /// With the number and the case of the word.
     fn replace(self, word: &str) -> Option<String> {
-        let singular = word.strip_suffix('s').unwrap_or(word);
+        let singular = word.trim_suffix('s');
         let (_, own) = self.0.iter().find(|(usual, _)| usual.eq_ignore_ascii_case(singular))?;
         let mut own = match own.strip_suffix("ry") {
             _ if singular == word => (*own).to_owned(),

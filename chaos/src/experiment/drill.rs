@@ -307,7 +307,7 @@ fn drill(lab: &Lab, run: &Case) -> Option<Drill> {
                 .load
                 .write
                 .clone()
-                .filter(|f| plan.operations().any(|planned| planned.op.f == *f))
+                .filter(|f| plan.operations().any(|planned| planned.op.f == *f));
         });
     drill.load.final_reads.truncate(1);
     (drill.load.read_nodes, drill.load.timed_keys) = (ReadNodes::Any, None);

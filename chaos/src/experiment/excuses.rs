@@ -423,25 +423,24 @@ fn recovery_if(run: &Case, shows: fn(&Case) -> bool) -> Vec<Property> {
 }
 
 /// A client program that hangs at the end violates `recovery` only if it does not hang without faults.
-const HANG: Excuse =
-    Excuse {
-        purpose: Purpose::Control,
-        suspects: |run| recovery_if(run, has_hung),
-        control: Some(|run, _| {
-            // The usual time may be too short to notice a hang.
-            Some(without_faults(run).edited(|new| {
-                new.oracle.recovery = run.plan.oracle.recovery.max(Nanos::from_secs(15))
-            }))
-        }),
-        explains: |_, calm| {
-            let error = calm.execution.trouble.as_ref().filter(|_| has_hung(calm))?;
-            let reason = format!("also in a control without faults, {error}");
-            Some(Explanation {
-                diagnostic: Some(Diagnostic::ClientUnresponsive),
-                ..Explanation::new(reason)
-            })
-        },
-    };
+const HANG: Excuse = Excuse {
+    purpose: Purpose::Control,
+    suspects: |run| recovery_if(run, has_hung),
+    control: Some(|run, _| {
+        // The usual time may be too short to notice a hang.
+        Some(without_faults(run).edited(|new| {
+            new.oracle.recovery = run.plan.oracle.recovery.max(Nanos::from_secs(15));
+        }))
+    }),
+    explains: |_, calm| {
+        let error = calm.execution.trouble.as_ref().filter(|_| has_hung(calm))?;
+        let reason = format!("also in a control without faults, {error}");
+        Some(Explanation {
+            diagnostic: Some(Diagnostic::ClientUnresponsive),
+            ..Explanation::new(reason)
+        })
+    },
+};
 
 fn has_hung(case: &Case) -> bool {
     Note::all(&case.execution).any(|(_, note)| matches!(note, Note::ClientHung(_)))

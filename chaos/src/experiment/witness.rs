@@ -74,8 +74,7 @@ impl Witness {
     pub fn of_failed_command(flaw: &str) -> Option<Witness> {
         let is_unnamed =
             flaw == "timeout" || flaw.starts_with("exit-status-") || flaw.starts_with("signal-");
-        (!is_unnamed)
-            .then(|| Witness::Test(flaw.strip_prefix("timeout-in-").unwrap_or(flaw).to_owned()))
+        (!is_unnamed).then(|| Witness::Test(flaw.trim_prefix("timeout-in-").to_owned()))
     }
 
     /// For a plan with other keys.
@@ -164,7 +163,7 @@ impl fmt::Display for Witness {
             Witness::Command(name) => write!(out, "the command `{name}` never passed"),
             Witness::Assertion(name) => write!(out, "the assertion `{name}` was never evaluated"),
             Witness::Operation { f, key } => {
-                let key = key.as_ref().map(|key| format!(" {key}")).unwrap_or_default();
+                let key = key.as_ref().map_or_default(|key| format!(" {key}"));
                 write!(out, "`{f}{key}` no longer succeeds, even without faults")
             }
         }

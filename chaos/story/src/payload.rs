@@ -141,7 +141,7 @@ pub fn message_kind(message: &str) -> Option<&str> {
     if let Some(numbers) = message.strip_prefix(NUMBERS) {
         return Some(&message[..NUMBERS.len() + numbers.find(' ').unwrap_or(numbers.len())]);
     }
-    let message = message.strip_suffix(RETRANSMITTED).unwrap_or(message);
+    let message = message.trim_suffix(RETRANSMITTED);
     let is_word = |word: &&str| {
         // `Ack2` is a word, and `t3` is none.
         let word = word.strip_suffix(|c: char| c.is_ascii_digit()).unwrap_or(word);

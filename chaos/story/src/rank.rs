@@ -213,10 +213,8 @@ impl Statistics {
     fn of(graph: &Graph<'_>) -> Statistics {
         let past = &graph.steps[..graph.past()];
         let first = past.iter().find(|step| step.is_anchor || matches!(step.kind, Kind::Fault(_)));
-        let mut all = Statistics {
-            start: first.map(|step| step.time).unwrap_or_default(),
-            ..Statistics::default()
-        };
+        let mut all =
+            Statistics { start: first.map_or_default(|step| step.time), ..Statistics::default() };
         for step in past {
             *all.shapes.entry(step.shape).or_default() += 1.0;
             for name in step.words.keys() {

@@ -166,8 +166,7 @@ fn input(graph: &Graph<'_>, position: usize) -> Vec<Line> {
                 .map(|end| format!(", for {}", span(end - step.time)));
             let effect =
                 fault.effect.as_ref().filter(|effect| effect.contains(':') || effect.contains('`'));
-            let effect =
-                effect.map(|effect| format!(" ({})", clipped(effect, 140))).unwrap_or_default();
+            let effect = effect.map_or_default(|effect| format!(" ({})", clipped(effect, 140)));
             vec![styled(
                 Style::Did,
                 clipped(&fault.what, 160)

@@ -170,8 +170,7 @@ fn set_shown(graph: &mut Graph<'_>, steps: &[usize], is_shown: bool) {
 
 fn hidden(graph: &Graph<'_>, steps: Range<usize>, chosen: &[usize]) -> Hidden {
     let count = steps.len() - chosen.iter().filter(|step| steps.contains(step)).count();
-    let time = |step: usize| {
-        graph.steps.get(step).or(graph.steps.last()).map(|step| step.time).unwrap_or_default()
-    };
+    let time =
+        |step: usize| graph.steps.get(step).or(graph.steps.last()).map_or_default(|step| step.time);
     Hidden { count, time: time(steps.start)..time(steps.end), steps }
 }

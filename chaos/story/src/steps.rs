@@ -54,7 +54,9 @@ pub(crate) fn graph<'a>(run: Run<'a>, violation: &'a Violation) -> Graph<'a> {
         messages: Vec::new(),
         keys: calls.iter().filter_map(|call| call.key.clone()).collect(),
         calls,
-        nodes: story::nodes(execution, run.plan.nodes).map(|_| NodeHistory::default()).collect(),
+        nodes: explanation::nodes(execution, run.plan.nodes)
+            .map(|_| NodeHistory::default())
+            .collect(),
         focus: Focus::default(),
     };
     graph.messages = messages(&graph);
@@ -67,10 +69,10 @@ pub(crate) fn graph<'a>(run: Run<'a>, violation: &'a Violation) -> Graph<'a> {
 }
 
 fn calls(run: Run<'_>, violation: &Violation, timeline: &Timeline<'_>) -> Vec<Call> {
-    let operations = story::operations(timeline);
+    let operations = explanation::operations(timeline);
     let blamed = BTreeSet::from_iter(run.blamed(violation, &operations));
-    let ids = story::operation_ids(operations.iter(), run.plan);
-    let call = |(operation, id): (story::Operation, OperationId)| Call {
+    let ids = explanation::operation_ids(operations.iter(), run.plan);
+    let call = |(operation, id): (explanation::Operation, OperationId)| Call {
         key: operation.key.as_ref().filter(|key| !key.is_nil()).map(bare),
         id: (id.session, id.sequence),
         is_blamed: blamed.contains(&operation.index),
@@ -280,7 +282,7 @@ fn listing<'a>(graph: &Graph<'a>, node: NodeId, time: Nanos) -> Option<&'a Listi
     (distance <= MAX_RESTART_DELAY.0).then_some(&record.listing)
 }
 
-fn served_by(graph: &Graph<'_>, operation: &story::Operation) -> Option<NodeId> {
+fn served_by(graph: &Graph<'_>, operation: &explanation::Operation) -> Option<NodeId> {
     operation.node.as_ref()?.parse().ok().filter(|node| graph.has_node(*node))
 }
 

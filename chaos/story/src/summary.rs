@@ -104,10 +104,7 @@ fn traffic(graph: &Graph<'_>, hidden: &Hidden) -> Vec<String> {
 pub(crate) fn nodes(graph: &Graph<'_>) -> Vec<Node> {
     let Some(position) = graph.past().checked_sub(1) else { return Vec::new() };
     let state = |node| {
-        graph
-            .last_step(node, position)
-            .map(|step| graph.steps[step].state.clone())
-            .unwrap_or_default()
+        graph.last_step(node, position).map_or_default(|step| graph.steps[step].state.clone())
     };
     let longest = graph.node_ids().map(|node| state(node).last).max().unwrap_or_default();
     let variables = Vec::from_iter(graph.node_ids().map(|node| graph.variables(node, position)));

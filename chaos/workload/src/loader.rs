@@ -220,7 +220,7 @@ impl Loader<'_> {
             Some(listed) if listed.is_empty() => None,
             Some(_) => raw.default_faults,
         };
-        let mut faults = level.map(|level| reader.default_faults(level)).unwrap_or_default();
+        let mut faults = level.map_or_default(|level| reader.default_faults(level));
         let listed = reader.faults(written.unwrap_or_default())?;
         faults.retain(|default| listed.iter().all(|own| own.kind != default.kind));
         faults.extend(listed);

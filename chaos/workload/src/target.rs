@@ -331,9 +331,9 @@ impl TargetReader<'_> {
         let named = ComposePlan {
             upgrade: raw.upgrade.take(),
             files,
-            profiles: raw.profiles.clone().map(|it| it.value).unwrap_or_default(),
-            serving: raw.service.clone().map(|it| it.value.0).unwrap_or_default(),
-            without: raw.without.clone().map(|it| it.value).unwrap_or_default(),
+            profiles: raw.profiles.clone().map_or_default(|it| it.value),
+            serving: raw.service.clone().map_or_default(|it| it.value.0),
+            without: raw.without.clone().map_or_default(|it| it.value),
             ..ComposePlan::default()
         };
         let mistake = |Mistake { key, message }| {
@@ -471,7 +471,7 @@ impl TargetReader<'_> {
             build: raw.build.clone(),
             compose: raw.project.as_ref().map(|(plan, _)| plan.clone()),
             pinned: None,
-            client: raw.client.as_ref().map(|client| client.value.clone()).unwrap_or_default(),
+            client: raw.client.as_ref().map_or_default(|client| client.value.clone()),
             api: raw.api().to_owned(),
             own_operations: raw.own_operations.clone(),
             terminal: raw.terminal,
@@ -482,7 +482,7 @@ impl TargetReader<'_> {
             status: raw.status.clone().map(|it| it.value),
             names: raw.names.clone().map(|it| it.value),
             peers: raw.peers.clone().map(|it| it.value),
-            localhost: raw.localhost.clone().map(|it| it.value).unwrap_or_default(),
+            localhost: raw.localhost.clone().map_or_default(|it| it.value),
             ready: text(&raw.ready),
             port: raw.port.as_ref().map(|port| port.value),
             patience: raw.patience.map_or(boot, |time| time.0),
@@ -491,10 +491,10 @@ impl TargetReader<'_> {
             version: raw.version.clone(),
             env: raw.env.clone(),
             promises: raw.promises.clone(),
-            roles: raw.roles.as_ref().map(|roles| roles.value.clone()).unwrap_or_default(),
+            roles: raw.roles.as_ref().map_or_default(|roles| roles.value.clone()),
             test: raw.test.clone().map(|test| test.value),
             templates: raw.templates.clone().map(|templates| templates.value),
-            setup: raw.setup.clone().map(|setup| setup.value).unwrap_or_default(),
+            setup: raw.setup.clone().map_or_default(|setup| setup.value),
             memory: raw.memory.map(|it| it.0),
             disk: raw.disk.map(|it| it.0),
             tests: raw.tests.clone().map(|tests| tests.value),

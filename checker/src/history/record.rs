@@ -222,7 +222,7 @@ fn natural(expected: &'static str, form: &Form) -> Result<Option<u64>, Malformed
 /// Data frames write the number 1 as `1.0` if its column has a gap. `1.10` is no whole number, and may be a name.
 fn whole_number(text: &str) -> Option<u64> {
     let text = text.trim();
-    text.strip_suffix(".0").unwrap_or(text).parse().ok()
+    text.trim_suffix(".0").parse().ok()
 }
 
 fn time(form: &Form, unit: Option<u8>) -> Result<Option<Stamp>, Malformed> {

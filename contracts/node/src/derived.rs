@@ -32,7 +32,7 @@ impl<'a> Derived<'a> {
 
     pub(crate) fn note(name: &str, index: u64, value: impl fmt::Display) -> Observation {
         let mut text = String::with_capacity(64);
-        text.extend([name, " at ", itoa::Buffer::new().format(index), " = "]);
+        text.extend([name, " at ", index.format_into(&mut std::fmt::NumBuffer::new()), " = "]);
         write!(text, "{value}").expect("a string takes any text");
         Observation::Note { topic: Derived::TOPIC.to_owned(), text }
     }

@@ -82,7 +82,7 @@ impl fmt::Display for NodeId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("n")?;
         match f.width() {
-            None => f.write_str(itoa::Buffer::new().format(self.0)),
+            None => f.write_str(self.0.format_into(&mut std::fmt::NumBuffer::new())),
             Some(_) => self.0.fmt(f),
         }
     }

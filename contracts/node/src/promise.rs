@@ -53,7 +53,7 @@ impl Promise<'_> {
     pub(crate) fn text(self) -> String {
         match self {
             Promise::AtLeast(name, least) => {
-                [name, " >= ", itoa::Buffer::new().format(least)].concat()
+                [name, " >= ", least.format_into(&mut std::fmt::NumBuffer::new())].concat()
             }
             Promise::Always(name, value) => [name, " = ", value.unwrap_or("nothing")].concat(),
         }

@@ -43,7 +43,7 @@ impl Changes {
         targets: &Targets,
     ) -> Changes {
         let (root, sources) = (Root::find(), Sources::scan(present, targets, None));
-        let mut files = sources.as_ref().map(|now| now.edits_since(folder)).unwrap_or_default();
+        let mut files = sources.as_ref().map_or_default(|now| now.edits_since(folder));
         let opened: BTreeSet<_> = inputs.opened.iter().map(|path| root.name(path)).collect();
         // These are known by their content, so a build that changes nothing does not count.
         files.retain(|path, _| !opened.contains(path));

@@ -237,7 +237,7 @@ fn bounded(path: &Path) -> anyhow::Result<String> {
 
 /// Rejects a mutant that the target does not have.
 pub fn check_mutant(mutant: &str, target: &str, targets: &Targets) -> Result<(), Failure> {
-    let mutants = targets.find(target).map(|target| target.mutants()).unwrap_or_default();
+    let mutants = targets.find(target).map_or_default(|target| target.mutants());
     let known: Vec<&str> = mutants.iter().map(|mutant| mutant.name).collect();
     if known.contains(&mutant) {
         return Ok(());

@@ -134,7 +134,7 @@ impl Rules {
             let mut git = Command::new("git");
             git.args(["ls-files", "-z", "--others", "--exclude-standard"]).args(options);
             let output = git.current_dir(root.join(directory)).stdin(Stdio::null()).output();
-            let paths = output.map(|output| output.stdout).unwrap_or_default();
+            let paths = output.map_or_default(|output| output.stdout);
             let paths = String::from_utf8_lossy(&paths);
             paths.split_terminator('\0').map(|path| directory.join(path)).collect()
         };

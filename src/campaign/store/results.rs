@@ -189,5 +189,5 @@ impl Results {
 /// The CPU time that this process has used so far, or that all its exited descendants have.
 fn cpu_time(who: UsageWho) -> Nanos {
     let time = |usage: Usage| (usage.user_time() + usage.system_time()).num_nanoseconds() as u64;
-    Nanos(getrusage(who).map(time).unwrap_or_default())
+    Nanos(getrusage(who).map_or_default(time))
 }

@@ -105,8 +105,7 @@ impl Store<'_> {
                 .template
                 .as_ref()
                 .and_then(|_| SuiteResult::of(execution))
-                .map(|(_, it)| it.excluded)
-                .unwrap_or_default(),
+                .map_or_default(|(_, it)| it.excluded),
             failures: Vec::new(),
             has_coarse_ids: false,
             verification: None,

@@ -129,9 +129,7 @@ impl Candidate {
     /// Its rules or its suite, as YAML.
     pub(super) fn checks(&self) -> Vec<String> {
         match &self.check {
-            Some(Check::Http { rules, .. }) => {
-                json!(rules).as_object().map(pairs).unwrap_or_default()
-            }
+            Some(Check::Http { rules, .. }) => json!(rules).as_object().map_or_default(pairs),
             Some(Check::Suite(suite)) => vec![format!("tests: {}", flow(&suite.notation()))],
             Some(Check::Redis) | None => Vec::new(),
         }

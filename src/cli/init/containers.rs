@@ -114,7 +114,7 @@ impl Containers {
         let places =
             inside(folder).flat_map(|first| [first.clone()].into_iter().chain(inside(&first)));
         let found = places.flat_map(|place| files(&place)).filter(|it| has_default_name(it));
-        let relative = |it: PathBuf| it.strip_prefix(folder).unwrap_or(&it).display().to_string();
+        let relative = |it: PathBuf| it.trim_prefix(folder).display().to_string();
         match &Vec::from_iter(found.map(relative))[..] {
             [] => {}
             [only] => return Containers::of(folder, Some(Path::new(only)), without, notes),

@@ -111,7 +111,7 @@ fn candidates(folder: &Path) -> Vec<Found> {
         let is_script = |it: &PathBuf| it.extension().is_some_and(|end| end == "sh");
         let scripts = files(&folder.join(place)).into_iter().filter(is_script);
         for script in scripts.filter(|it| has(it, "newman run") && !has(it, "docker")) {
-            let script = script.strip_prefix(folder).unwrap_or(&script).to_string_lossy();
+            let script = script.trim_prefix(folder).to_string_lossy();
             all.push(Found::of(format!("bash {}", quoted(&script)), None));
         }
     }

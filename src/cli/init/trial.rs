@@ -159,7 +159,7 @@ impl Trials<'_> {
     ) -> Result<(T, Vec<String>), Failed> {
         let [(_question, question), (_answer, answer)] = [inherited_file()?, inherited_file()?];
         let chaos = quoted(&env::current_exe()?.to_string_lossy());
-        let variables = examples.map(Examples::variables).unwrap_or_default();
+        let variables = examples.map_or_default(Examples::variables);
         let step = json!({ "setup": [{ "run": format!("{chaos} describe {question} > {answer}") }], "tests": "true", "env": variables });
         let mut workload = base.workload();
         merge(&mut workload["target"], &step);

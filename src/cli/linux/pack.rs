@@ -53,7 +53,7 @@ pub(super) fn pack(args: &PackArgs) -> Result<ExitCode, Failure> {
     });
     written.with_context(|| format!("cannot write `{}`", output.display())).unavailable()?;
     let size = fs::metadata(&output).ok().filter(fs::Metadata::is_file);
-    let size = size.map(|it| format!(" ({} MB)", it.len().div_ceil(MB))).unwrap_or_default();
+    let size = size.map_or_default(|it| format!(" ({} MB)", it.len().div_ceil(MB)));
     if exact.repeat != Repeat::Alike {
         complain("warning: this run differed from its second execution, so it may not reproduce");
     }

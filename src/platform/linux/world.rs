@@ -134,7 +134,7 @@ pub fn versions(needs: &WorldNeeds<'_>, targets: &Targets) -> Vec<String> {
 
 /// The installed programs that chaos starts for a target.
 pub fn programs(plan: &TargetPlan, targets: &Targets) -> Vec<PathBuf> {
-    launcher(plan, targets).map(|launcher| launcher.software().programs()).unwrap_or_default()
+    launcher(plan, targets).map_or_default(|launcher| launcher.software().programs())
 }
 
 /// The kernel of exact runs, if this machine has one.

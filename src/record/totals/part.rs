@@ -200,7 +200,7 @@ impl Part {
     }
 
     fn add_failures(&mut self, place: Place, shared: &Shared<'_>) {
-        let kind = foremost(&shared.run.outcomes).map(Violation::kind).unwrap_or_default();
+        let kind = foremost(&shared.run.outcomes).map_or_default(Violation::kind);
         count(&mut self.failures, kind, place, shared);
         if !shared.run.also_failed.is_empty() {
             for other in shared.get().other_failures() {

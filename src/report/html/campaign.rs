@@ -160,7 +160,7 @@ fn diagnostics(end: &CampaignEnd, stage: Stage) -> Html {
             p.caveat.note[reported.severity == Severity::Note] {
                 strong { (words::label(reported)) } " " (with_code(&words::diagnostic(reported, end))) "."
                 @if let Diagnostic::TrialFailed { folder, .. } = &reported.diagnostic {
-                    @let folder = folder.strip_prefix(&end.start.out).unwrap_or(folder);
+                    @let folder = folder.trim_prefix(&end.start.out);
                     " See " a href=(href(&folder.join(PAGE))) { "its report" } "."
                 }
                 @if let Some(run) = reported.example { " See " (linked(run, &words::named(run, end))) "." }

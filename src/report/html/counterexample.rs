@@ -152,7 +152,7 @@ pub(super) fn drawn(
                     summary { "Explanation" }
                     pre.story {
                         @for line in &violation.story {
-                            (text::one_line(line.strip_prefix("  ").unwrap_or(line))) "\n"
+                            (text::one_line(line.trim_prefix("  "))) "\n"
                         }
                     }
                 }
@@ -507,7 +507,7 @@ fn decimals(moments: &[Nanos]) -> usize {
     let rounded = |moment: &Nanos, unit: u64| (moment.0 + unit / 2) / unit;
     let differ = |decimals: &usize| {
         let unit = 10_u64.pow(9 - *decimals as u32);
-        moments.windows(2).all(|pair| rounded(&pair[0], unit) != rounded(&pair[1], unit))
+        moments.array_windows().all(|[one, next]| rounded(one, unit) != rounded(next, unit))
     };
     (3..9).find(differ).unwrap_or(9)
 }

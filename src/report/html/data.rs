@@ -202,7 +202,7 @@ impl Data {
                 && violation.is_none_or(|violation| OF_TIME.contains(&violation.property)),
             facts: violation.map_or(&[][..], |v| &v.facts).iter().map(fact).collect(),
             faults: run.faults().iter().map(fault).collect(),
-            leases: violation.map(|v| leases_of(v, &execution.trace)).unwrap_or_default(),
+            leases: violation.map_or_default(|v| leases_of(v, &execution.trace)),
             operations: Operations::of(&sorted, guilty, &mut texts),
             spans: Spans::of(run, nodes, &names, &mut texts),
             commits: Commits::of(&execution.trace, nodes, &window),

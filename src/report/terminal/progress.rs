@@ -205,7 +205,7 @@ impl Progress {
     }
 
     pub(super) fn shrinking(&mut self, run: &str, size: Option<Size>) {
-        let size = size.map(|size| format!(": {size}")).unwrap_or_default();
+        let size = size.map_or_default(|size| format!(": {size}"));
         self.follow_up(format!("shrinking {run}{size}"));
     }
 

@@ -620,7 +620,7 @@ fn name(part: &Part) -> String {
 
 /// The oldest first, because one that hangs is among them.
 fn seeds(running: &BTreeSet<u64>) -> String {
-    let first = running.first().map(|seed| format!("  {seed}")).unwrap_or_default();
+    let first = running.first().map_or_default(|seed| format!("  {seed}"));
     match running.len() {
         0 | 1 => first,
         all => format!("{first} +{}", all - 1),

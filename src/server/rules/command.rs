@@ -72,7 +72,7 @@ impl Commands {
             process(&rule.request, &self.env, &arguments).map_err(io::Error::other)?;
         process.env.splice(..0, self.env.iter().cloned());
         let input = rule.input.as_ref().map(|it| line(it, &arguments)).transpose()?;
-        let shown = input.as_ref().map(|it| format!("<<< {it:?}")).unwrap_or_default();
+        let shown = input.as_ref().map_or_default(|it| format!("<<< {it:?}"));
         transcript.sent(&format!("{} {} {shown}", process.program, process.args.join(" ")));
         if let (Some(console), Some(template), Some(input)) =
             (&mut self.console, &rule.input, &input)

@@ -31,7 +31,7 @@ impl Frames {
     pub(super) fn of(rules: &HttpRules) -> Frames {
         let sent = rules.operations().values().flat_map(Rule::texts);
         let texts = sent.flat_map(|text| match rules.protocol() {
-            Protocol::Http => Template::read(text).map(|it| texts(&it)).unwrap_or_default(),
+            Protocol::Http => Template::read(text).map_or_default(|it| texts(&it)),
             Protocol::Tcp | Protocol::Command => words(text),
         });
         let texts =

@@ -130,7 +130,7 @@ mod tests {
             let mut response = Response::of_output("");
             response.headers.insert("set-cookie", line.parse().unwrap());
             session.keep_cookies(&response);
-            session.with_cookies(&[], "/shop").pop().map(|(_, value)| value).unwrap_or_default()
+            session.with_cookies(&[], "/shop").pop().map_or_default(|(_, value)| value)
         };
         assert_eq!(sent_after("a=1; Secure; Domain=shop.example"), "a=1");
         assert_eq!(sent_after("b=2; Path=/admin"), "a=1");

@@ -78,9 +78,7 @@ impl Step<'_> {
 
     /// Empty unless it is a request of HTTP.
     pub(super) fn path(&self, session: &Session) -> String {
-        Template::read(&self.rule.request)
-            .map(|it| it.path(&self.arguments(session)))
-            .unwrap_or_default()
+        Template::read(&self.rule.request).map_or_default(|it| it.path(&self.arguments(session)))
     }
 
     /// A redirect is a success here, even if `refused` lists its status for the last request.

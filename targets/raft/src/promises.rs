@@ -13,7 +13,7 @@ pub(crate) fn vote_in(term: Term) -> String {
 
 /// The last index of the log. Only the leader of a later term can shorten what a node has acknowledged.
 pub(crate) fn log_in(term: Term) -> String {
-    ["log in term ", itoa::Buffer::new().format(term.0)].concat()
+    ["log in term ", term.0.format_into(&mut std::fmt::NumBuffer::new())].concat()
 }
 
 pub(crate) fn implied(to: NodeId, message: &[u8], promise: &mut dyn FnMut(Promise<'_>)) {

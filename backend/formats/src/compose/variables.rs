@@ -90,7 +90,7 @@ impl Interpolator {
                 }
                 0 => {
                     text.push('$');
-                    rest = after.strip_prefix('$').unwrap_or(after);
+                    rest = after.trim_prefix('$');
                     continue;
                 }
                 length => (&after[..length], length),
@@ -111,7 +111,7 @@ impl Interpolator {
         let (name, modifier) = expression.split_at(name_length(expression));
         let value = self.lookup(name, scopes)?;
         let value = value.filter(|value| !(modifier.starts_with(':') && value.is_empty()));
-        let mut argument = modifier.strip_prefix(':').unwrap_or(modifier).chars();
+        let mut argument = modifier.trim_prefix(':').chars();
         let invalid =
             || format!("`${{{expression}}}` is not a variable; write `$$` for a dollar sign");
         match (argument.next(), value) {

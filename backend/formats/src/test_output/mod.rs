@@ -386,7 +386,7 @@ LARGEST_REPORT >> 20
     /// A sentence for each of the next tests that failed after the first, by name.
     pub fn other_failures(&self) -> BTreeMap<String, String> {
         let summary = |Case { result: TestResult { name, .. }, message, .. }: &Case| {
-            let message = message.as_ref().map(|it| format!(": {it}")).unwrap_or_default();
+            let message = message.as_ref().map_or_default(|it| format!(": {it}"));
             (name.clone(), format!("{name} failed{message}"))
         };
         self.later_failures().take(MOST_OTHER_FAILURES).map(summary).collect()

@@ -99,7 +99,7 @@ impl Node {
 
 impl Reader for Node {
     fn line(&mut self, line: &str, known: &Results, events: &mut Vec<TestEvent>) -> Option<()> {
-        let line = line.strip_suffix(EXPECTED_FAILURE).unwrap_or(line);
+        let line = line.trim_suffix(EXPECTED_FAILURE);
         self.locate(line, events);
         match line.trim_start().split_once(' ').unwrap_or_default() {
             ("ℹ", total) => self.summary(total, events)?,

@@ -21,7 +21,7 @@ impl Packages {
             return None;
         }
         // `     Running unittests src/lib.rs (target/debug/deps/store-0123456789abcdef)`
-        let (_, path) = line.strip_prefix("     Running ")?.strip_suffix(')')?.rsplit_once(" (")?;
+        let (_, path) = line.strip_circumfix("     Running ", ')')?.rsplit_once(" (")?;
         let name = target(path);
         let earlier = self.paths.iter().take_while(|known| *known != path);
         let namesakes = earlier.filter(|known| target(known) == name).count();

@@ -57,7 +57,7 @@ impl Reader for Tap {
         } else if let Some(reason) = text.strip_prefix("Bail out!") {
             events.extend([TestEvent::StoppedEarly, TestEvent::failed("Bail out!")]);
             events.push(TestEvent::message("Bail out!", reason));
-        } else if let Some(rest) = text.strip_prefix("not ").unwrap_or(text).strip_prefix("ok")
+        } else if let Some(rest) = text.trim_prefix("not ").strip_prefix("ok")
             && (rest.is_empty() || rest.starts_with(' '))
         {
             let (rest, directive) = rest.split_once(" # ").unwrap_or((rest, ""));

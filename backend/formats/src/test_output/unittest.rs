@@ -74,7 +74,7 @@ impl Reader for Unittest {
             *self = Unittest::default();
         } else if let Some(test) = &self.failed {
             // A group of exceptions has a margin.
-            let line = line.strip_prefix("  | ").unwrap_or(line);
+            let line = line.trim_prefix("  | ");
             if let Some(frame) = python_frame(line)
                 && (self.place.is_none() || test.split(' ').next() == Some(frame.function()))
             {
@@ -82,7 +82,7 @@ impl Reader for Unittest {
             }
             if std::mem::replace(&mut self.is_in_stack, line.starts_with("  ")) && !self.is_in_stack
             {
-                let place = self.place.take().map(|place| format!("{place}: ")).unwrap_or_default();
+                let place = self.place.take().map_or_default(|place| format!("{place}: "));
                 let event = match std::mem::take(&mut self.is_chained) {
                     true => TestEvent::revised,
                     false => TestEvent::message,

@@ -62,7 +62,7 @@ pub fn find(workload: &mut Workload) -> Result<Vec<String>, String> {
             .iter()
             .map(|(prefix, _)| *prefix)
             .collect();
-        let why = found.warnings.first().map(|it| format!("; {it}")).unwrap_or_default();
+        let why = found.warnings.first().map_or_default(|it| format!("; {it}"));
         let prefixes = prefixes.join(", ");
         return Err(format!(
             "no test command in {place}: expected executables that begin with {prefixes}{why}"

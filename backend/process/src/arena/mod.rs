@@ -186,7 +186,7 @@ impl Arena {
 
     /// What the run has changed in the working directory of its view.
     pub(crate) fn written(&self) -> Written {
-        self.view.as_ref().map(View::written).unwrap_or_default()
+        self.view.as_ref().map_or_default(View::written)
     }
 
     /// Translates an absolute path in the run's view into a path that chaos itself can open.

@@ -226,7 +226,7 @@ impl Builder<'_> {
             }
             Source::Drive => bind(&self.drive.join(""), target),
             Source::Tmpfs { size, mode } => {
-                let size = size.map(|size| format!(",size={size}")).unwrap_or_default();
+                let size = size.map_or_default(|size| format!(",size={size}"));
                 tmpfs(target, &format!("mode={:o}{size}", mode.unwrap_or(0o1777)))
             }
             Source::Files { name, is_shared } => {

@@ -23,7 +23,7 @@ pub(super) fn collect(store: &Store) -> io::Result<BTreeMap<String, Digest>> {
 fn libraries(program: &Path) -> Vec<String> {
     let mut command = Command::new(program);
     command.arg("-V").env_clear().env("LD_TRACE_LOADED_OBJECTS", "1").stdin(Stdio::null());
-    let listed = command.output().map(|output| output.stdout).unwrap_or_default();
+    let listed = command.output().map_or_default(|output| output.stdout);
     let listed = String::from_utf8_lossy(&listed);
     listed.split_whitespace().filter(|word| word.starts_with('/')).map(str::to_owned).collect()
 }

@@ -134,7 +134,7 @@ impl Document {
 
 /// Reads `80`, `80/tcp` and `8000-8010/tcp`.
 fn tcp_ports(text: &str) -> Option<std::ops::RangeInclusive<u16>> {
-    let range = text.strip_suffix("/tcp").unwrap_or(text);
+    let range = text.trim_suffix("/tcp");
     let (first, last) = range.split_once('-').unwrap_or((range, range));
     Some(first.parse().ok()?..=last.parse().ok()?)
 }

@@ -43,7 +43,7 @@ impl FromStr for Digest {
     type Err = io::Error;
 
     fn from_str(text: &str) -> io::Result<Digest> {
-        let hex = text.strip_prefix("sha256:").unwrap_or(text);
+        let hex = text.trim_prefix("sha256:");
         if hex.len() == 64 && hex.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f')) {
             return Ok(Digest(hex.to_owned()));
         }

@@ -111,7 +111,7 @@ impl Open {
         }
         let prompt = &greeting[whole_lines(greeting).len()..];
         self.echoes = prompt.ends_with(first);
-        let prompt = prompt.strip_suffix(first).unwrap_or(prompt);
+        let prompt = prompt.trim_suffix(first);
         self.prompt = prompt[prompt.len().saturating_sub(2)..].to_vec();
         Ok(())
     }

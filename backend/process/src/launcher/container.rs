@@ -59,7 +59,7 @@ impl Containers {
     /// The lifecycle of a node's container, with what the workload adds.
     fn lifecycle_of(&self, node: NodeId, container: Option<&Container>) -> Lifecycle {
         let server = self.server();
-        let mut lifecycle = container.map(|it| it.lifecycle.clone()).unwrap_or_default();
+        let mut lifecycle = container.map_or_default(|it| it.lifecycle.clone());
         lifecycle.is_sidecar = self.network_owner(node).is_some();
         lifecycle.announces = server.role_of(node).map_or(&server.ready, |it| &it.ready).is_some();
         if let Some(port) = server.role_of(node).and_then(|role| role.port) {
@@ -293,8 +293,7 @@ impl Launcher for Containers {
         };
         let mut all = Vec::new();
         for other in spec.node_ids().filter(|other| self.network_owner(*other).is_none()) {
-            let theirs =
-                self.version(other, upgraded).map(|it| it.network.clone()).unwrap_or_default();
+            let theirs = self.version(other, upgraded).map_or_default(|it| it.network.clone());
             let is_near = |network| own.network.networks.contains(network);
             if !theirs.networks.is_empty() && !theirs.networks.iter().any(is_near) {
                 continue;

@@ -38,7 +38,7 @@ pub trait Launcher: Send + Sync {
     /// The secrets to remove from all that a run stores.
     fn secrets(&self, site: &Site) -> Vec<String> {
         let mut all = self.software().secrets(site);
-        all.extend(self.manifest().map(Manifest::secrets).unwrap_or_default());
+        all.extend(self.manifest().map_or_default(Manifest::secrets));
         all.sort();
         all.dedup();
         all

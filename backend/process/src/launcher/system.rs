@@ -197,13 +197,7 @@ impl Software for Installed {
     }
 
     fn environment(&self, at: &Place) -> Vec<(String, String)> {
-        self.system
-            .launch(at)
-            .processes
-            .into_iter()
-            .next()
-            .map(|process| process.env)
-            .unwrap_or_default()
+        self.system.launch(at).processes.into_iter().next().map_or_default(|process| process.env)
     }
 
     fn read(&self, line: &[u8], at: &Place, means: &mut dyn FnMut(Output)) {

@@ -160,7 +160,7 @@ fn upper(changes: &Path) -> PathBuf {
 }
 
 fn inside(root: &Path, path: &Path) -> PathBuf {
-    root.join(path.strip_prefix("/").unwrap_or(path))
+    root.join(path.trim_prefix("/"))
 }
 
 fn at(path: &Path, error: &io::Error) -> io::Error {

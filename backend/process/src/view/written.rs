@@ -85,8 +85,7 @@ pub(super) fn list(layout: &Layout, folder: &Path, copies: &Copies) -> Written {
     for file in files {
         changes.extend(file.change(copies, &origin, &mut room).map(|change| (file.path, change)));
     }
-    let name =
-        |path: &Path| path.strip_prefix(project).unwrap_or(path).to_string_lossy().into_owned();
+    let name = |path: &Path| path.trim_prefix(project).to_string_lossy().into_owned();
     Written(changes.into_iter().map(|(path, change)| (name(&path), change)).collect())
 }
 

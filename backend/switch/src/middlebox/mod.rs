@@ -209,7 +209,7 @@ impl Middlebox {
         cuts.sort_unstable();
         cuts.dedup();
         self.count(fault, link);
-        Some(cuts.windows(2).map(|pair| segment.piece(pair[0]..pair[1])).collect())
+        Some(cuts.array_windows().map(|&[from, to]| segment.piece(from..to)).collect())
     }
 
     fn count(&mut self, fault: usize, link: Link) {

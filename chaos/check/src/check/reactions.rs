@@ -54,8 +54,9 @@ impl Reactions {
         let disturbed = first_fault.unwrap_or(Nanos::MAX).max(ready);
         let leaders: Vec<_> =
             timeline.roles.iter().filter(|span| span.role == Role::Leader).collect();
-        let changes =
-            leaders.windows(2).filter(|it| it[0].node != it[1].node && it[1].from > disturbed);
+        let changes = leaders
+            .array_windows()
+            .filter(|[old, new]| old.node != new.node && new.from > disturbed);
         let mut reactions = Reactions {
             failovers: changes.count() as u64,
             inferred_failovers: 0,

@@ -160,7 +160,7 @@ fn name(kind: &EventKind) -> Option<(&'static str, &'static str)> {
 pub fn event(event: &Event, names_program: bool) -> String {
     let of = if names_program { format!(" of {}", event.program) } else { String::new() };
     let who = format!("thread {}{of}", event.thread);
-    let at = event.frame().map(|frame| format!(" at {frame}")).unwrap_or_default();
+    let at = event.frame().map_or_default(|frame| format!(" at {frame}"));
     let stops = |length: Nanos| {
         let long =
             if length >= LONG_SWITCH { format!(" for {}", span(length)) } else { String::new() };
@@ -168,7 +168,7 @@ pub fn event(event: &Event, names_program: bool) -> String {
     };
     match &event.kind {
         EventKind::Switch { length, to } => {
-            let other = to.map(|to| format!(" while thread {to} runs")).unwrap_or_default();
+            let other = to.map_or_default(|to| format!(" while thread {to} runs"));
             format!("{}{other}", stops(*length))
         }
         EventKind::FileSwitch { length, moment, path } => {

@@ -169,7 +169,7 @@ impl Classifier<'_> {
         let drill = &execution.faults[before_drill(execution).len()..];
         let mut timetable = Vec::new();
         for (planned, record) in plan.faults().iter().zip(records) {
-            let faults = record.map(|it| self.parts(&planned.fault, it, kept)).unwrap_or_default();
+            let faults = record.map_or_default(|it| self.parts(&planned.fault, it, kept));
             timetable
                 .extend(faults.into_iter().map(|fault| PlannedFault { fault, ..planned.clone() }));
         }

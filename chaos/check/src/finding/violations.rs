@@ -316,7 +316,7 @@ fn by_read(first: &Violation, read: &Operation<'_>, defect: &str) -> Violation {
         call.process,
         shortened(&end.value.to_string(), 100),
         anomaly::ended(read).as_secs_f64(),
-        end.node.as_ref().map(|node| format!(" (served by {node})")).unwrap_or_default(),
+        end.node.as_ref().map_or_default(|node| format!(" (served by {node})")),
     );
     let (flaw, time, events) =
         (first.flaw.clone(), Some(anomaly::ended(read)), vec![call.index, end.index]);

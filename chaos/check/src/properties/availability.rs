@@ -113,7 +113,7 @@ fn silences(run: &Run<'_>, ready: Nanos, healed: Nanos) -> Vec<Span> {
     served.retain(|time| (ready..healed).contains(time));
     served.extend([ready, healed]);
     served.sort_unstable();
-    served.windows(2).map(|pair| (pair[0], pair[1])).collect()
+    served.array_windows().map(|&[from, to]| (from, to)).collect()
 }
 
 /// Whether the client waited for the answer at this time.

@@ -75,7 +75,7 @@ fn ended(operation: &Operation<'_>) -> Nanos {
 fn response(confirm: &Operation<'_>, run: &RecordedRun<'_>) -> String {
     let exchange = confirm.end.and_then(|end| Exchange::all(run.execution).remove(&end.index));
     let text = exchange.map(|it| it.to_string()).or_else(|| confirm.end?.error.clone());
-    text.map(|text| format!(": {text}")).unwrap_or_default()
+    text.map_or_default(|text| format!(": {text}"))
 }
 
 /// The faults from the call of one operation to the end of another, as a part of a sentence.

@@ -119,7 +119,7 @@ fn logs<'a>(timeline: &'a Timeline<'a>) -> (Logs<'a>, Vec<Verdict>) {
     let sends = timeline.operations.iter().filter(|operation| operation.call.f == "send");
     let mut logs = Logs::new(sends.map(|send| (key(send), &send.call.value, *send)));
     for operation in &timeline.operations {
-        let polled = answer(operation).map(|answer| answer.messages).unwrap_or_default();
+        let polled = answer(operation).map_or_default(|answer| answer.messages);
         for entry in sent(operation).into_iter().chain(polled) {
             if let Err(conflict) = logs.insert(entry)
                 && conflicts.iter().all(|(_, known)| discriminant(known) != discriminant(&conflict))

@@ -138,7 +138,7 @@ fn failed(run: &RecordedRun<'_>, healed: Nanos, allowed: Nanos) -> Verdict {
 
 /// How the nodes of the user's server treated the last of the final reads, if any refused them or was silent.
 pub(crate) fn last_responses(execution: &Recorded) -> Vec<Sample> {
-    Samples::of(execution, Stage::Reads).map(|(_, samples)| samples.after).unwrap_or_default()
+    Samples::of(execution, Stage::Reads).map_or_default(|(_, samples)| samples.after)
 }
 
 /// The nodes that had responded earlier in the run, and no longer did.
@@ -171,7 +171,7 @@ fn compared(run: &RecordedRun<'_>, healed: Nanos) -> Option<Verdict> {
     let (traced, samples) = Samples::of(run.execution, Stage::Operations)?;
     let loss = *samples.lost().first()?;
     let (probe, node, reason) = (&loss.probe, loss.node, loss.reason());
-    let request = request(run, node, probe).map(|it| format!(": {it}")).unwrap_or_default();
+    let request = request(run, node, probe).map_or_default(|it| format!(": {it}"));
     let (flaw, before) = match probe {
         Probe::Succeeds(f) => ("stopped-working", format!("`{f}` succeeded at {node}")),
         Probe::Reliable(f) => {

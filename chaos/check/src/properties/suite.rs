@@ -27,8 +27,7 @@ pub(crate) fn check(run: &RecordedRun<'_>) -> Verdict {
     let (name, message) = (loss.test().unwrap_or("the suite"), loss.reason().to_owned());
     let output = SuiteResult::of(run.execution)
         .and_then(|(_, it)| it.failure)
-        .map(|it| it.output)
-        .unwrap_or_default();
+        .map_or_default(|it| it.output);
     let injected: Vec<_> = run.execution.faults.iter().filter(|it| was_injected(it)).collect();
     let when = match injected[..] {
         [] => "later, without any fault".to_owned(),

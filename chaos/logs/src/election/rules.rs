@@ -162,7 +162,7 @@ impl Rules {
         if !has_field && !is_empty_status {
             return None;
         }
-        let field = |pointer: &String| json.pointer(pointer).map(text).unwrap_or_default();
+        let field = |pointer: &String| json.pointer(pointer).map_or_default(text);
         let leads = status.leads.iter().all(|(pointer, value)| field(pointer) == text(value));
         Some(Report {
             leads: (!status.leads.is_empty()).then_some(leads),

@@ -40,7 +40,7 @@ fn described(log: &str) -> String {
     format!(
         "{} | {} | {key}",
         message.unwrap_or_default(),
-        site.map(|it| it.to_string()).unwrap_or_default()
+        site.map_or_default(|it| it.to_string())
     )
 }
 

@@ -328,7 +328,7 @@ impl Fault {
             fault.victims_mut().into_iter().for_each(|victims| *victims = fewer);
             milder.push(fault);
         }
-        for one_way in self.clone().between_mut().map(|it| it.directions()).unwrap_or_default() {
+        for one_way in self.clone().between_mut().map_or_default(|it| it.directions()) {
             let mut fault = self.clone();
             fault.between_mut().into_iter().for_each(|between| between.clone_from(&one_way));
             milder.push(fault);

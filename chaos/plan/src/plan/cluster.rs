@@ -70,8 +70,7 @@ impl ClusterSpec {
                 .exact
                 .machine
                 .as_ref()
-                .map(|machine| machine.python_coverage.clone())
-                .unwrap_or_default(),
+                .map_or_default(|machine| machine.python_coverage.clone()),
             adds_reporters: plan.adds_reporters(),
             is_scripted: plan.has_written_steps(),
             counts_messages: plan.script().iter().any(|step| matches!(step.act, Act::Count)),

@@ -19,7 +19,7 @@ pub struct Lineage {
 impl Lineage {
     /// The generator of the plan, such as `child of 7`.
     pub fn origin(&self) -> String {
-        let parent = self.parent.map(|parent| format!(" of {parent}")).unwrap_or_default();
+        let parent = self.parent.map_or_default(|parent| format!(" of {parent}"));
         format!("{}{parent}", self.strategy)
     }
 }

@@ -87,7 +87,7 @@ impl IoPoint {
     /// As the kernel writes it.
     pub fn class(&self) -> String {
         let text = |it: &IoOperation| format!("{}:{}", ALL[it.io as usize].1, it.object);
-        format!("{}>{}", self.after.as_ref().map(text).unwrap_or_default(), text(&self.before))
+        format!("{}>{}", self.after.as_ref().map_or_default(text), text(&self.before))
     }
 }
 

@@ -22,7 +22,9 @@ impl Events {
             let edges = Vec::from_iter(BTreeSet::from_iter(
                 self.edges(&injections).chain(writes).chain([self.ready, self.end]),
             ));
-            slice.bursts.extend(edges.windows(2).filter_map(|span| self.burst(span[0], span[1])));
+            slice
+                .bursts
+                .extend(edges.array_windows().filter_map(|&[from, to]| self.burst(from, to)));
             slices.push(slice);
         }
         slices

@@ -147,7 +147,7 @@ fn every_smaller_plan_has_the_boot_of_the_original() {
     let (boot, deadline) =
         (Some(Boot::of(&plan)), Deadline::after(Duration::MAX, &Interrupt::default()));
     let found = shrink(&plan, &kind, &world, &targets, &deadline, &mut |it| {
-        assert_eq!(it.exact.boot, boot)
+        assert_eq!(it.exact.boot, boot);
     });
     assert!(found.plan.script().len() < plan.script().len());
     assert_eq!(found.plan.exact.boot, boot);

@@ -73,7 +73,7 @@ pub fn check(
     crashes: &[Crash],
     budget: &Budget<'_>,
 ) -> Result<Explained, NotInModel> {
-    assert!(crashes.windows(2).all(|pair| pair[0].to <= pair[1].from), "crashes are in order");
+    assert!(crashes.array_windows().all(|[one, next]| one.to <= next.from), "crashes are in order");
     budget.spend(|budget| {
         let check = |space: Space<'_>| each_object(&space, history, crashes, budget);
         let store = |store| check(Space::new(&Observed::new(store, history)));

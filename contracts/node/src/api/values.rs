@@ -132,5 +132,5 @@ impl Values {
 }
 
 fn key(number: u16) -> Value {
-    Value::Text(["k", itoa::Buffer::new().format(number)].concat())
+    Value::Text(["k", number.format_into(&mut std::fmt::NumBuffer::new())].concat())
 }

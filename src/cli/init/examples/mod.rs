@@ -189,7 +189,7 @@ pub(super) async fn learn(
         // A single node means its 4xx. In a cluster it may say that no node leads yet.
         if (size == 1 && !sessions[0].is_starting()) || began.elapsed() > patience * 2 / 3 {
             let best = sessions.iter().max_by_key(|it| it.progress());
-            let mut why = best.map(Session::failure).unwrap_or_default();
+            let mut why = best.map_or_default(Session::failure);
             if began.elapsed() >= patience * 9 / 10 {
                 why += "\nthe time ran out: raise --patience, or give only the write and the read";
             }

@@ -281,8 +281,7 @@ impl<S: Server> Session<S> {
     /// Names what the present choice leaves out, and the secrets that it copies.
     fn notes(&self) -> Vec<String> {
         let Choice { logins, write, read } = &self.examples;
-        let mut notes =
-            self.attempts.last().map(|attempt| attempt.notes.clone()).unwrap_or_default();
+        let mut notes = self.attempts.last().map_or_default(|attempt| attempt.notes.clone());
         let headers = logins.iter().chain([write, read]).flat_map(|request| &request.headers);
         let secrets = headers.filter(|(name, value)| is_secret(name) && !value.contains("${"));
         for name in BTreeSet::from_iter(secrets.map(|(name, _)| name)) {
@@ -340,7 +339,7 @@ impl<S: Server> Session<S> {
             } else {
                 response.status.to_string()
             };
-            let to = response.location.as_ref().map(|it| format!(" to {it}")).unwrap_or_default();
+            let to = response.location.as_ref().map_or_default(|it| format!(" to {it}"));
             let body: String = response.body.replace('\n', " ").chars().take(SHOWN).collect();
             text += &format!("\n→ {request}\n← {status}{to} {body}");
         }

@@ -23,7 +23,7 @@ const MOST_FILES: usize = 8;
 pub(super) fn propose(folder: &Path, notes: &mut Vec<String>) -> Vec<Candidate> {
     let mut failures = Vec::new();
     for path in descriptions(folder) {
-        let name = path.strip_prefix(folder).unwrap_or(&path).display().to_string();
+        let name = path.trim_prefix(folder).display().to_string();
         match read(&path).map_err(|it| it.to_string()).and_then(|text| parse(&text)) {
             Ok(root) if root["paths"].is_object() => {
                 let mut own = Vec::new();
@@ -75,7 +75,7 @@ fn descriptions(folder: &Path) -> Vec<PathBuf> {
         level.clear();
         for entry in entries {
             let (path, name) = (entry.path(), entry.file_name().to_string_lossy().into_owned());
-            let whole = path.strip_prefix(folder).unwrap_or(&path).to_string_lossy().to_lowercase();
+            let whole = path.trim_prefix(folder).to_string_lossy().to_lowercase();
             if entry.file_type().is_ok_and(|it| it.is_dir()) {
                 level
                     .extend((!name.starts_with('.') && !FOREIGN.contains(&&*name)).then_some(path));

@@ -40,7 +40,7 @@ impl<'a> Description<'a> {
         if post.body.is_some_and(|body| self.unwrapped(body).required.contains(&"password")) {
             return None;
         }
-        let created = post.response.map(|it| self.unwrapped(it)).unwrap_or_default();
+        let created = post.response.map_or_default(|it| self.unwrapped(it));
         let field = |name| created.fields.iter().find(|(own, _)| plain(own) == plain(name));
         // `{article_slug}` is the field `slug`.
         let last = parameter.rsplit(['_', '-']).next().unwrap_or_default();
@@ -89,7 +89,7 @@ impl<'a> Description<'a> {
 
     /// The condition that a job is done, if its response is not described or lists such a state.
     fn done(self, response: Option<&'a Value>) -> Option<Condition> {
-        let object = response.map(|it| self.unwrapped(it)).unwrap_or_default();
+        let object = response.map_or_default(|it| self.unwrapped(it));
         if object.fields.is_empty() {
             return Some(Condition::Pattern(format!(
                 r#"(?i)(status|state)": *"({})""#,

@@ -357,7 +357,7 @@ impl Captured {
             return Ok(format!("{package}::{}", target(&self.command[0])));
         }
         let (here, directory) = (env::current_dir()?, Path::new(&self.directory));
-        let relative = directory.strip_prefix(&here).unwrap_or(directory).to_string_lossy();
+        let relative = directory.trim_prefix(&here).to_string_lossy();
         Ok(if relative.is_empty() { ".".to_owned() } else { relative.into_owned() })
     }
 

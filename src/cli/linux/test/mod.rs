@@ -73,7 +73,7 @@ pub(super) fn rebuild(plan: &mut Plan, build_command: Option<&str>) -> Result<()
     let test = plan.target.server_mut().and_then(|server| server.test.as_mut());
     let variables = test.as_ref().and_then(|test| test.build_variables.clone());
     let with = |read: &BTreeSet<String>| {
-        variables.as_ref().map(|variables| Build::with(variables, read)).unwrap_or_default()
+        variables.as_ref().map_or_default(|variables| Build::with(variables, read))
     };
     let mut build = with(&BTreeSet::new());
     if let Some(line) = build_command.or(test.as_ref().and_then(|own| own.build_command.as_deref()))

@@ -148,7 +148,7 @@ fn wrong_byte(read: &Read<'_>, over: Option<&Write<'_>>, place: usize) -> Verdic
     let key = read.done.key();
     match over {
         Some(write) => {
-            let written = write.at(place).map(char::from).unwrap_or_default();
+            let written = write.at(place).map_or_default(char::from);
             let summary = format!(
                 "a read of {key} found \"{found}\" at {place}, where the last acknowledged write \
                  had put \"{written}\""

@@ -28,7 +28,7 @@ fn answer<'a>(operation: &Operation<'a>) -> Option<(i64, &'a [Value])> {
 
 /// The record of an acknowledged append as reads return it: `[chunk, offset, text]`.
 fn record(append: &Operation<'_>) -> Vec<Value> {
-    let place = answer(append).map(|(_, place)| place).unwrap_or_default();
+    let place = answer(append).map_or_default(|(_, place)| place);
     [place, std::slice::from_ref(&append.call.value)].concat()
 }
 

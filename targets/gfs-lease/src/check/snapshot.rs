@@ -111,7 +111,7 @@ fn gone<'a>(
 fn has(seen: &Seen<'_>, append: &Operation<'_>) -> bool {
     let text =
         |record: &Value| record.as_list().and_then(<[Value]>::last) == Some(&append.call.value);
-    let records = seen.file.map(|(_, records)| records).unwrap_or_default();
+    let records = seen.file.map_or_default(|(_, records)| records);
     records.iter().any(text)
 }
 
@@ -125,7 +125,7 @@ fn lacks(seen: &Seen<'_>, append: &Operation<'_>) -> bool {
 }
 
 fn forgotten(snapshot: &Operation<'_>, look: &Operation<'_>) -> Verdict {
-    let number = snapshot.ok().map(|ok| ok.value.to_string()).unwrap_or_default();
+    let number = snapshot.ok().map_or_default(|ok| ok.value.to_string());
     let summary = format!("snapshot {number} was acknowledged, but a later read does not find it");
     Verdict::contradicted("snapshot-lost", summary, &[snapshot, look])
 }

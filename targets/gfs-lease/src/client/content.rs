@@ -43,7 +43,7 @@ impl Form {
 fn records(places: &[Place], got: &BTreeMap<Chunk, Vec<u8>>) -> Value {
     let mut records = Vec::new();
     for place in places {
-        let bytes = got.get(&place.chunk).map(Vec::as_slice).unwrap_or_default();
+        let bytes = got.get(&place.chunk).map_or_default(Vec::as_slice);
         for (offset, text) in record::scan(bytes) {
             let text = Value::Text(String::from_utf8_lossy(text).into_owned());
             records.push(Value::List(vec![number(place.index), number(offset as u64), text]));
@@ -55,7 +55,7 @@ fn records(places: &[Place], got: &BTreeMap<Chunk, Vec<u8>>) -> Value {
 fn bytes(size: usize, places: &[Place], got: &BTreeMap<Chunk, Vec<u8>>) -> Value {
     let mut all: Vec<u8> = Vec::new();
     for place in places {
-        let bytes = got.get(&place.chunk).map(Vec::as_slice).unwrap_or_default();
+        let bytes = got.get(&place.chunk).map_or_default(Vec::as_slice);
         let begin = usize::try_from(place.index).unwrap_or(0) * size;
         all.resize(all.len().max(begin + bytes.len()), 0);
         all[begin..begin + bytes.len()].copy_from_slice(bytes);

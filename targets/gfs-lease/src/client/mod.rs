@@ -125,14 +125,14 @@ impl Clients {
             // A replica without the data may be behind a dead one in the chain.
             Stage::Pushes { waits_for, .. } if again => {
                 for node in waits_for {
-                    let bytes = part.map(|part| part.bytes.clone()).unwrap_or_default();
+                    let bytes = part.map_or_default(|part| part.bytes.clone());
                     out.send(*node, Message::Push { job, bytes, rest: Vec::new() });
                 }
             }
             Stage::Pushes { lead, .. } => {
                 let mut chain = chain(job.node, &lead.replicas);
                 let next = chain.remove(0);
-                let bytes = part.map(|part| part.bytes.clone()).unwrap_or_default();
+                let bytes = part.map_or_default(|part| part.bytes.clone());
                 out.send(next, Message::Push { job, bytes, rest: chain });
             }
             Stage::Mutates(Lead { chunk, version, primary, .. }) => {

@@ -216,7 +216,7 @@ impl Master {
     }
 
     fn committed(&self, chunk: Chunk) -> Version {
-        self.log.namespace.chunks.get(&chunk).map(|v| v.committed).unwrap_or_default()
+        self.log.namespace.chunks.get(&chunk).map_or_default(|v| v.committed)
     }
 
     /// The chunkservers with a recent heartbeat.

@@ -178,8 +178,8 @@ impl Running {
             race = scanner.fail_for_races(crashes);
             tests = scanner.results();
         }
-        let mut reasons = self.scanner.as_ref().map(TestScanner::messages).unwrap_or_default();
-        let subtests = self.scanner.as_ref().map(TestScanner::subtests).unwrap_or_default();
+        let mut reasons = self.scanner.as_ref().map_or_default(TestScanner::messages);
+        let subtests = self.scanner.as_ref().map_or_default(TestScanner::subtests);
         let result = match self.stop {
             Some(Stop::Interrupt) => CommandResult::Interrupted,
             None if has_lost_container && !status.success() => CommandResult::Interrupted,
@@ -189,9 +189,8 @@ impl Running {
             None if status.success() && race.is_none() => CommandResult::Passed,
             None | Some(Stop::Timeout) => {
                 let is_test = self.scanner.is_some();
-                let mut others =
-                    self.scanner.as_ref().map(TestScanner::other_failures).unwrap_or_default();
-                let diagnosis = self.scanner.take().map(TestScanner::diagnosis).unwrap_or_default();
+                let mut others = self.scanner.as_ref().map_or_default(TestScanner::other_failures);
+                let diagnosis = self.scanner.take().map_or_default(TestScanner::diagnosis);
                 reasons.extend(diagnosis.test.clone().zip(self.reason(&diagnosis, status)));
                 let test = diagnosis.test.clone().filter(|_| diagnosis.is_unfinished);
                 let timeout = (self.stop == Some(Stop::Timeout)).then_some(self.limit.length);
@@ -284,7 +283,7 @@ impl Running {
                 (kind, format!("{subject} did not finish within {}", self.limit.length))
             }
             _ if has_result => {
-                let message = message.map(|it| format!(": {it}")).unwrap_or_default();
+                let message = message.map_or_default(|it| format!(": {it}"));
                 (subject.to_owned(), format!("{subject} failed{message}"))
             }
             _ => {
@@ -315,7 +314,7 @@ impl Running {
         let error = || {
             self.tail.iter().rfind(|it| is_sought && it.to_lowercase().contains("error:")).cloned()
         };
-        reported.or_else(error).or_else(last).map(|it| format!(": {it}")).unwrap_or_default()
+        reported.or_else(error).or_else(last).map_or_default(|it| format!(": {it}"))
     }
 }
 

@@ -137,7 +137,7 @@ impl FaultCommand {
         let output = Vec::from_iter(self.output.iter().map(String::as_str)).join("\n");
         let headline = Report::all(&output).last().map(|report| report.headline());
         let line = headline.as_ref().or(self.output.back());
-        line.map(|line| format!(": {}", shortened(line.trim(), 200))).unwrap_or_default()
+        line.map_or_default(|line| format!(": {}", shortened(line.trim(), 200)))
     }
 
     fn start(

@@ -93,13 +93,12 @@ pub fn check_exit(
     }
     let now = context.now();
     if let Some(since) = node.shutdown().map(|it| it.since).filter(|_| node.is_at(start)) {
-        let status = node.processes[0].try_wait().map(|it| format!(" ({it})")).unwrap_or_default();
+        let status = node.processes[0].try_wait().map_or_default(|it| format!(" ({it})"));
         let outcome = format!("exited after {} ms{status}", (now - since).as_millis());
         return Some(Exited::OnRequest { outcome });
     }
     if node.may_exit && node.is_at(start) {
-        let status =
-            node.processes[0].try_wait().map(|status| format!(" ({status})")).unwrap_or_default();
+        let status = node.processes[0].try_wait().map_or_default(|status| format!(" ({status})"));
         return Some(Exited::OnRequest { outcome: format!("exited{status}") });
     }
     let OwnExit { exit, crash, lacks_names, disk_fault } = node.own_end(start, now)?;
@@ -134,7 +133,7 @@ pub fn check_exit(
 
 fn restart_later(context: &mut Context, node: &mut Node, crash: &Crash) {
     let id = node.id;
-    let line = crash.telling_line().map(|line| format!(": {line}")).unwrap_or_default();
+    let line = crash.telling_line().map_or_default(|line| format!(": {line}"));
     let (exit, now) = (format!("{}{line}", crash.status), context.now());
     note_exit(context, id, format!("exited and was restarted ({exit})"));
     let delay = node.service.as_mut().map_or(Nanos::ZERO, |it| it.restart(exit, now));

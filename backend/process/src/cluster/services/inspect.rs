@@ -79,7 +79,7 @@ pub type Peers = BTreeSet<(String, Connection)>;
 
 /// The connections of a worker to servers. A server that has lost its power or timed out has forgotten its end.
 pub fn peers(context: &Context, nodes: &Nodes, worker: &Node) -> Peers {
-    let of = |node: &Node| node.leaders().first().copied().map(connections).unwrap_or_default();
+    let of = |node: &Node| node.leaders().first().copied().map_or_default(connections);
     // The kernel lists the sockets of a whole network namespace.
     let has_network = |node: &Node| !service(node).lifecycle.is_sidecar;
     let is_server = |node: &Node| !service(node).baseline.ports.is_empty();

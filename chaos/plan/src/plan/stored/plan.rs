@@ -392,8 +392,42 @@ impl Plan {
 
 #[cfg(test)]
 mod tests {
-    use super::Rules;
+    use super::{Plan, Rules};
     use crate::testing::plan;
+    use serde_json::{Value, json};
+
+    fn file_with(keys: &Value) -> Value {
+        let mut file = serde_json::to_value(plan()).unwrap();
+        file.as_object_mut().unwrap().extend(keys.as_object().unwrap().clone());
+        file
+    }
+
+    #[test]
+    fn each_switch_of_a_file_survives_the_conversion() {
+        let switches = "ends_at_violation awaits_convergence tries_each_node survives_death can_boot starts_empty \
+            starts_upgraded stays_recent ignores_roles keeps_date survives_date_jump";
+        for switch in switches.split_whitespace() {
+            let baseline = json!({
+                "keys": ["k"], "operations": ["put"], "values_above": 1, "streak": 2, "concurrency": 3, "timed_keys": 4,
+                "startup": 5, "observe": 6, "overtime": { "limit": 7, "has_deadline": false }, "whole_wait": 8,
+                "silence": "pause", switch: true,
+            });
+            let file = file_with(&json!({ "baseline": baseline }));
+            let plan: Plan = serde_json::from_value(file.clone()).unwrap();
+            assert_eq!(serde_json::to_value(plan).unwrap(), file);
+        }
+    }
+
+    #[test]
+    fn a_file_with_a_drill_and_a_tour_or_of_another_version_is_refused() {
+        for (keys, expected) in [
+            (json!({ "drill": ["n1"], "tour": [[1, 2, 3]] }), "and no `drill`"),
+            (json!({ "version": 2 }), "a plan of version 2"),
+        ] {
+            let error = serde_json::from_value::<Plan>(file_with(&keys)).unwrap_err().to_string();
+            assert!(error.contains(expected), "{error}");
+        }
+    }
 
     #[test]
     fn different_plans_have_different_fingerprints() {

@@ -197,7 +197,7 @@ impl<'a> Run<'a> {
             trouble: self.trouble,
             ..driven
         };
-        let steps = self.steps.map(|steps| steps.into_steps()).unwrap_or_default();
+        let steps = self.steps.map_or_default(|steps| steps.into_steps());
         Recorded { execution, facts: Facts { steps, ..self.facts } }
     }
 

@@ -60,7 +60,7 @@ pub fn parse(text: &str, environment: &BTreeMap<String, String>) -> Vec<Result<R
 fn mentions(line: &str) -> impl Iterator<Item = (&str, &str)> {
     line.match_indices("curl").filter_map(|(at, name)| {
         let rest = &line[at + name.len()..];
-        Some((&line[..at], rest.strip_prefix(".exe").unwrap_or(rest).strip_prefix([' ', '\t'])?))
+        Some((&line[..at], rest.trim_prefix(".exe").strip_prefix([' ', '\t'])?))
     })
 }
 
@@ -128,7 +128,7 @@ fn assign(line: &str, variables: &mut Variables<'_>) {
         Some((prompt, rest)) if !prompt.contains('=') && !is_comment(prompt) => rest,
         _ => line.trim_start_matches(PROMPT),
     };
-    let line = line.strip_prefix("export ").unwrap_or(line);
+    let line = line.trim_prefix("export ");
     let Some((first, _)) = assignment(line) else { return };
     match words::posix(&mut line.chars().peekable()) {
         Ok(words) => {

@@ -319,7 +319,7 @@ pub fn located(url: &str) -> Request {
     let default = LOCAL_HOSTS.contains(&host).then_some(if is_https { 443 } else { 80 });
     let stated = host.rsplit_once(':').and_then(|(name, port)| Some((name, port.parse().ok()?)));
     let (host, port) = stated.map_or((host, default), |(name, port)| (name, Some(port)));
-    let target = format!("/{}", target.strip_prefix('/').unwrap_or(target));
+    let target = format!("/{}", target.trim_prefix('/'));
     let mut request = Request { target, port, is_https, ..Request::default() };
     if host.contains("${") {
         request.left_out.push(format!("`{host}` (if it holds a port or a path, set the variable)"));

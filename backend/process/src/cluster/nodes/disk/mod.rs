@@ -118,7 +118,7 @@ impl Disk {
             )?;
             state.harm.entry(fault).or_default().bits += u64::from(flipped);
         }
-        Ok(loss.map(|loss| self.cuts.recovered(loss)).unwrap_or_default())
+        Ok(loss.map_or_default(|loss| self.cuts.recovered(loss)))
     }
 
     /// Lists the node's files. It does not touch a disk that fails, because the error would count as the node's.
