@@ -1,29 +1,28 @@
-//! A client's session with a cluster, without its sockets.
+//! A client's session with a cluster: its retries, redirects and timeouts, as a state machine without I/O.
 //!
-//! An operation is tried at one node after the other, until one answers or the operation times out.
-//! A retry keeps its session and sequence number, so that the target can recognize it and execute
-//! the operation at most once.
+//! An operation is tried at one node after the other, until one responds or the operation times out. A retry keeps its
+//! session id and sequence number, so that the target can recognize it and execute the operation at most once.
 //!
-//! If a request may have been sent and no answer came, the operation is in *doubt*: it may have
-//! happened, or may still happen. Then no later refusal makes the outcome a definite `fail`; it is
-//! `info`. A write to a node that may execute it twice ends there, unless the workload has `retries`.
+//! If a request may have been sent and no response came, the operation is in *doubt*: it may have happened,
+//! or may still happen. Its outcome is then `info`, even if a later attempt is refused. A write to a target
+//! that does not deduplicate requests is not retried then, unless the workload sets `retries`.
 
 use crate::{GaveUp, PlannedOperation, Timeouts};
 use chaos_checker::EventType;
 use chaos_node::{Nanos, NodeId, Observation, Op, Reply, Request, Rng, Value};
 use std::fmt;
 
-/// The pause after a node that could not answer, before the next one is asked.
+/// The range of the random pause after a failed attempt, before the next node is asked.
 const BACK_OFF: std::ops::RangeInclusive<Nanos> = Nanos::from_millis(10)..=Nanos::from_millis(40);
 
-/// A [patient](PlannedOperation::patient) operation has so many times the usual timeouts.
+/// The factor by which the timeouts of a [patient](PlannedOperation::patient) operation exceed the usual ones.
 const PATIENT: u64 = 16;
 
-/// The next task of the caller.
+/// What the caller must do next for the session.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Todo {
-    /// Send the request, and call [`Session::answered`] with the answer, [`Session::broken`] if the
-    /// connection fails, or [`Session::elapsed`] if there is no answer by `until`.
+    /// Send the request, and call [`Session::answered`] with the response, [`Session::broken`] if the
+    /// connection fails, or [`Session::elapsed`] if there is no response by `until`.
     Send { node: NodeId, request: Request, until: Nanos },
     /// Call [`Session::elapsed`] at this time.
     Wait { until: Nanos },
@@ -35,20 +34,20 @@ pub enum Todo {
 #[derive(Clone, Debug, PartialEq)]
 pub enum Attempt {
     Answered(Reply),
-    /// The connection failed. `why` is there if it says more than that.
+    /// The connection failed. `sent` is whether the request may have reached the node, and `why` gives details, if there are any.
     Broken {
         sent: bool,
         why: Option<String>,
     },
-    /// The node did nothing, for this reason.
+    /// The node rejected the request without executing it, for this reason. The operation ends.
     Refused(String),
-    /// Likewise, but another node may serve the request.
+    /// The node rejected the request without executing it, but another node may serve it.
     Declined(String),
     /// A response came, but the client cannot derive an outcome from it.
     Unexplained(String),
-    /// The time is over.
+    /// The time `until` has come without a response.
     Elapsed,
-    /// The time is over, and there was no connection on which to send the request.
+    /// The time `until` has come, and there was no connection on which to send the request.
     Unsent,
 }
 
@@ -57,9 +56,9 @@ pub enum Attempt {
 pub struct Completion {
     /// `Ok`, `Fail` or `Info`.
     pub kind: EventType,
-    /// The result, if it is `Ok`.
+    /// The operation's result, if `kind` is `Ok`.
     pub value: Value,
-    /// Why it is not `Ok`.
+    /// The error message, if `kind` is not `Ok`.
     pub error: Option<String>,
     /// Why the last attempt failed, if the client gave up.
     pub setback: Option<String>,
@@ -68,11 +67,11 @@ pub struct Completion {
     pub remark: Option<Remark>,
 }
 
-/// What the trace should tell about an operation.
+/// A detail of an operation that is worth a note in the trace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Remark {
     Refused,
-    /// It succeeded after an attempt that may have been executed, too.
+    /// The operation succeeded after an earlier attempt that may have been executed, too.
     Retried,
 }
 
@@ -80,13 +79,13 @@ impl Completion {
     /// The topic of the note about a [`Remark::Retried`].
     pub const RETRY: &str = "retry";
     const REFUSAL: &str = "refusal";
-    /// The topics of all its notes.
+    /// The topics of all notes that `note` returns.
     pub const TOPICS: [&str; 2] = [Completion::RETRY, Completion::REFUSAL];
 
-    /// How the error in a history begins if the last attempt was [`Attempt::Unexplained`].
+    /// The prefix of an operation's error in the history if its last attempt was [`Attempt::Unexplained`].
     pub const UNEXPLAINED: &str = GaveUp::Unexplained.tag();
 
-    /// A line for the log of the node that answered.
+    /// The line for the log of the node that responded, if the operation was refused or retried.
     pub fn note(&self, client: u64, op: &Op) -> Option<Observation> {
         let remark = self.remark?;
         let what = format!("{} {} of client {client}", op.f, op.key.plain());
@@ -106,7 +105,7 @@ pub struct Session {
     nodes: u16,
     timeouts: Timeouts,
     retries: u32,
-    /// Before it asks the next node.
+    /// The minimum pause between a failed attempt and asking the next node.
     least_pause: Nanos,
     avoided: Vec<NodeId>,
     rng: Rng,
@@ -123,18 +122,18 @@ struct Operation {
     deadline: Nanos,
     /// The timeout of each attempt.
     attempt: Nanos,
-    /// Ask no other node.
+    /// Whether all attempts go to the same node.
     stays: bool,
-    /// Do not retry once a node may have executed it.
+    /// Whether retries stop once a node may have executed the operation.
     once: bool,
-    /// Only follow redirects, and try nothing else.
+    /// Whether any failed attempt ends the operation. Redirects may still be followed.
     is_direct: bool,
-    /// An attempt is under way, not a pause.
+    /// Whether a request is outstanding. False during a pause between attempts.
     asked: bool,
     doubt: bool,
-    /// The last attempt timed out, or may have been executed.
+    /// Whether the last attempt timed out, or may have been executed.
     is_unanswered: bool,
-    /// How often it may still be repeated after such an attempt, although it is `once`.
+    /// The retries that remain after unanswered attempts, although `once` is set.
     retries: u32,
     setback: Setback,
 }
@@ -154,7 +153,7 @@ enum Setback {
     NoLeader(NodeId),
     NoConnection(NodeId),
     NoAnswer(NodeId),
-    /// In the node's own words.
+    /// The error message of the node or of the connection.
     Said(String),
     Unexplained(String),
 }
@@ -173,7 +172,7 @@ impl fmt::Display for Setback {
 }
 
 impl Session {
-    /// A new session; `id` must be new in its run.
+    /// Creates a session that starts at a random node. `id` must be unique within the run.
     pub fn new(id: u64, nodes: u16, timeouts: Timeouts, mut rng: Rng) -> Session {
         let node = NodeId(rng.within(1..=u64::from(nodes)) as u16);
         Session {
@@ -200,7 +199,7 @@ impl Session {
         self.id
     }
 
-    /// Continues the operation.
+    /// Handles the result of the last attempt or pause, and returns what to do next.
     pub fn attempted(&mut self, now: Nanos, attempt: Attempt) -> Todo {
         match attempt {
             Attempt::Answered(reply) => self.answered(now, reply),
@@ -223,13 +222,13 @@ impl Session {
         self.least_pause = pause;
     }
 
-    /// It no longer tries these nodes when another fails, nor follows a redirect to them.
+    /// Stops the session from trying these nodes when another fails, and from following redirects to them.
     pub fn avoid(&mut self, nodes: Vec<NodeId>) {
         assert!(nodes.len() < usize::from(self.nodes), "a node is left");
         self.avoided = nodes;
     }
 
-    /// Like [`Session::avoid`], and its next operation does not begin at one of them either.
+    /// Like [`Session::avoid`], but the next operation does not begin at one of these nodes either.
     pub fn leave(&mut self, nodes: Vec<NodeId>) {
         self.avoid(nodes);
         while !self.knows(self.node) {
@@ -237,7 +236,7 @@ impl Session {
         }
     }
 
-    /// Where an operation can begin instead of at this node.
+    /// The first node for an operation that should avoid `node`: `first`, unless the operation would then begin at `node`.
     pub fn instead_of(&self, node: NodeId, first: Option<NodeId>) -> Option<NodeId> {
         if first.unwrap_or(self.node) != node {
             return first;
@@ -250,7 +249,7 @@ impl Session {
     /// Starts an operation.
     ///
     /// # Panics
-    /// If the last one is not over.
+    /// If the previous operation has not completed.
     pub fn begin(&mut self, now: Nanos, planned: &PlannedOperation) -> Todo {
         assert!(self.operation.is_none(), "a session does one operation at a time");
         self.sequence += 1;
@@ -304,14 +303,14 @@ impl Session {
         }
     }
 
-    /// The node refused the request and did nothing. The next operation asks another node.
+    /// Ends the operation because the node rejected it without executing it. The next operation asks another node.
     pub fn refused(&mut self, why: String) -> Todo {
         let kind = if self.current().doubt { EventType::Info } else { EventType::Fail };
         self.advance();
         Todo::Done(self.done(kind, Value::Nil, Some(why)))
     }
 
-    /// The connection failed. `sent` says whether the request may have reached the node.
+    /// Handles a failed connection. `sent` says whether the request may have reached the node.
     pub fn broken(&mut self, now: Nanos, sent: bool) -> Todo {
         self.failed(now, sent, Setback::NoConnection(self.node))
     }
@@ -321,7 +320,7 @@ impl Session {
         self.elsewhere(now, setback)
     }
 
-    /// It is `until`, and there was no answer.
+    /// Handles the expiry of `until`: either a pause has ended, or a request has timed out.
     pub fn elapsed(&mut self, now: Nanos) -> Todo {
         let operation = self.current();
         if !operation.asked {
@@ -331,7 +330,8 @@ impl Session {
         self.timed_out(now, Setback::NoAnswer(self.node))
     }
 
-    /// It counts as a try, but leaves no doubt. A retry might have too little time left for its response.
+    /// Handles a timeout before the request was sent. The operation is not in doubt, but this counts as an
+    /// attempt, because a retry might have too little time left for its response.
     fn unsent(&mut self, now: Nanos) -> Todo {
         let operation = self.current();
         (operation.asked, operation.is_unanswered) = (false, true);
@@ -372,7 +372,7 @@ impl Session {
         Todo::Send { node: self.node, request, until }
     }
 
-    /// Asks the next node, after a short while.
+    /// Moves on to the next node, after a random backoff.
     fn elsewhere(&mut self, now: Nanos, setback: Setback) -> Todo {
         self.current().setback = setback;
         if self.current().is_direct {
@@ -383,7 +383,7 @@ impl Session {
         self.wait(now + wait)
     }
 
-    /// Follows a redirect, after a moment, because two nodes may redirect to each other.
+    /// Follows a redirect after 1 ms, so that two nodes that redirect to each other cause no busy loop.
     fn soon(&mut self, now: Nanos) -> Todo {
         self.wait(now + Nanos::from_millis(1))
     }

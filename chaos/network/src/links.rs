@@ -1,19 +1,19 @@
-//! The links of one cluster, and the rules that decide about each message.
+//! The network links of one cluster, and the rules that drop, delay, duplicate or reorder each message.
 
 use super::{Cause, Effect, Endpoint, Fate, LinkParams, Ppm, Totals};
 use chaos_node::{Nanos, Rng, TimedRng};
 use std::num::NonZeroU64;
 
-/// With a limited bandwidth: the longest that a message waits for the link, and that it occupies it.
+/// On a link with limited bandwidth, the longest that a message may queue before it is dropped, and the cap on its transmission time.
 const LONGEST_QUEUE: Nanos = Nanos::from_millis(250);
 const LONGEST_TRANSMISSION: Nanos = Nanos::from_secs(1);
 
-/// The longest time that a rule adds to the passage of a message.
+/// The longest delay that a rule adds to a message.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Delay {
-    /// Later messages of the link wait behind this part.
+    /// The part of the delay that keeps the order: later messages on the link wait behind the message.
     pub in_order: Nanos,
-    /// Later messages overtake the message during this part.
+    /// The part of the delay during which later messages may overtake the message.
     pub hold: Nanos,
 }
 
@@ -35,9 +35,9 @@ impl LinkParams {
 pub struct Links {
     endpoints: u16,
     seed: u64,
-    /// The draws of the plan's faults, which name their random streams.
+    /// The random seed of each of the plan's faults, which names that fault's random streams.
     draws: Vec<u64>,
-    /// Whether random draws depend on the time.
+    /// Whether the random decisions about a message depend on the time at which it is sent.
     timed: bool,
     links: Vec<Link>,
     effects: Vec<Effect>,
@@ -46,18 +46,18 @@ pub struct Links {
 
 #[derive(Clone, Debug, Default)]
 struct Link {
-    /// When the last message arrives. Later messages do not arrive before that.
+    /// When the last in-order message arrives. Later messages do not arrive before that.
     floor: Nanos,
-    /// Until when its bandwidth is used up.
+    /// Until when the link is busy transmitting, if its bandwidth is limited.
     busy: Nanos,
-    /// Whether a node has sent anything on it to another node.
+    /// Whether the link connects two nodes and has carried a message.
     is_used: bool,
     rules: Vec<Rule>,
 }
 
 impl Links {
-    /// Links between nodes behave as `base` says. The clients' links are perfect. All draws come
-    /// from `seed`.
+    /// Creates the links. Those between nodes behave as `base` says, and those of the clients are perfect.
+    /// All random decisions derive from `seed`.
     ///
     /// # Panics
     /// If there are no endpoints, or 65 536 and more.
@@ -74,14 +74,14 @@ impl Links {
         links
     }
 
-    /// Names the random streams of the plan's faults, in its order. Their places would change when one is
-    /// removed, and so would all that the others draw.
+    /// Names each fault's random streams after its seed, given in the plan's order. Naming them by index
+    /// would change the random decisions of other faults when shrinking removes one.
     pub fn name_faults(&mut self, draws: impl Iterator<Item = u64>) {
         self.draws = draws.collect();
     }
 
-    /// Lets the fate of a message depend on the time when it is sent, not on how many were sent before it. For
-    /// worlds where the same seed leads to the same times.
+    /// Makes the fate of a message depend on the time when it is sent, not on how many were sent before it.
+    /// This is for backends in which the same seed leads to the same times.
     #[must_use]
     pub fn timed(self) -> Links {
         Links { timed: true, ..self }
@@ -98,13 +98,13 @@ impl Links {
         self
     }
 
-    /// Takes the rules of other links between the same endpoints. No message overtakes one that is under way.
+    /// Adopts the rules of `new`, which has the same endpoints. Later messages still do not overtake those in flight.
     pub fn replace(&mut self, mut new: Links) {
         new.links.iter_mut().zip(&self.links).for_each(|(new, old)| new.floor = old.floor);
         *self = Links { totals: self.totals, ..new };
     }
 
-    /// All later draws come from this seed, those of present faults included.
+    /// Derives all later random decisions from this seed, including those of active faults.
     pub fn reseed(&mut self, seed: u64) {
         self.seed = seed;
         for (index, link) in self.links.iter_mut().enumerate() {
@@ -141,7 +141,7 @@ impl Links {
         self.shape(Cause::Fault(fault), from, to, params);
     }
 
-    /// Resets connections from and to a node at this share of segments, until the fault is lifted.
+    /// Resets the TCP connections from and to a node, with probability `share` per segment, until the fault is lifted.
     pub fn reset(&mut self, fault: usize, node: Endpoint, share: Ppm) {
         for other in (0..self.endpoints).map(Endpoint).filter(|other| *other != node) {
             self.reset_link(fault, node, other, share);
@@ -149,19 +149,19 @@ impl Links {
         }
     }
 
-    /// The same for the segments of one link.
+    /// Like `reset`, but only for the segments of one directed link.
     pub fn reset_link(&mut self, fault: usize, from: Endpoint, to: Endpoint, share: Ppm) {
         let cause = Cause::Fault(fault);
         self.count_effects_of(fault);
         let action = Action::Reset { share, rng: self.rng(cause, from, to) };
         let rules = &mut self.link_mut(from, to).rules;
-        // Both ends may be victims.
+        // Add the rule only once, even if both ends of the link are victims of the fault.
         if rules.iter().all(|rule| rule.cause != cause) {
             rules.push(Rule { cause, action });
         }
     }
 
-    /// Removes all rules of a fault. Messages under way still arrive when it was decided.
+    /// Removes all rules of a fault. Messages in flight still arrive at the times already decided.
     pub fn lift(&mut self, fault: usize) {
         for link in &mut self.links {
             link.rules.retain(|rule| rule.cause != Cause::Fault(fault));
@@ -177,7 +177,7 @@ impl Links {
         }
     }
 
-    /// Takes back [`Links::power_off`].
+    /// Undoes [`Links::power_off`].
     pub fn power_on(&mut self, machine: Endpoint) {
         for link in &mut self.links {
             link.rules
@@ -185,13 +185,13 @@ impl Links {
         }
     }
 
-    /// Decides about a message of so many bytes that is sent now.
+    /// Decides whether a message of `bytes` bytes that is sent now is dropped, or when it arrives.
     #[inline]
     pub fn judge(&mut self, from: Endpoint, to: Endpoint, now: Nanos, bytes: usize) -> Fate {
         self.judge_frame(from, to, now, bytes).0
     }
 
-    /// Also says whether its connection is reset instead, if it is a TCP segment with data.
+    /// Like `judge`, but also returns whether a TCP segment with data should reset its connection instead of being delivered.
     #[inline]
     pub fn judge_frame(
         &mut self,
@@ -224,7 +224,7 @@ impl Links {
         }
     }
 
-    /// What will happen to the next messages of a link unless its rules change. None drops a message.
+    /// Predicts what happens to the next `count` messages of a link unless its rules change. None means that a message is dropped.
     ///
     /// # Panics
     /// If the links are [timed](Links::timed).
@@ -235,14 +235,14 @@ impl Links {
         (0..count).map(|_| pass(&mut rules, Nanos::ZERO, &mut effects).ok()).collect()
     }
 
-    /// Counts so many messages, which somebody else has carried by a [forecast](Links::forecast).
+    /// Accounts for `count` messages that another component has already handled according to a [forecast](Links::forecast).
     pub fn advance(&mut self, from: Endpoint, to: Endpoint, count: usize) {
         for _ in 0..count {
             _ = self.pass(from, to, Nanos::ZERO);
         }
     }
 
-    /// If a link has no rule: the time from which it delivers each message at once, because none is under way.
+    /// The time from which a link without rules delivers each message at once, because none is in flight. None if it has rules.
     pub fn perfect_from(&self, from: Endpoint, to: Endpoint) -> Option<Nanos> {
         let link = &self.links[self.index(from, to)];
         link.rules.is_empty().then_some(link.floor)
@@ -269,7 +269,7 @@ impl Links {
         self.effects.get(fault).copied().unwrap_or_default()
     }
 
-    /// Whether a node has sent anything to another one, or the reverse.
+    /// Whether this node has sent anything to another node, or another node to it.
     pub fn has_traffic(&self, node: Endpoint) -> bool {
         let is_used = |from, to| self.links[self.index(from, to)].is_used;
         self.nodes().any(|other| other != node && (is_used(node, other) || is_used(other, node)))
@@ -363,7 +363,7 @@ fn pass_each(rules: &mut [Rule], moment: Nanos, effects: &mut [Effect]) -> Resul
 }
 
 impl Link {
-    /// `backend/kernel/switch.c` does the same.
+    /// Computes when a message and its duplicate arrive. `backend/kernel/switch.c` implements the same logic, and must stay in step.
     fn deliver(&mut self, mut now: Nanos, bytes: usize, passage: Passage) -> Fate {
         if let Some(bandwidth) = passage.bandwidth {
             std::hint::cold_path();
@@ -378,8 +378,8 @@ impl Link {
         let alone = now + passage.delay;
         let hold = passage.hold.unwrap_or_default();
         let at = self.floor.max(alone) + hold;
-        // Counted from the message's own time, not from the end of the queue. Otherwise each copy
-        // would move that end further, without bound.
+        // The duplicate's delay counts from the message's own arrival time, not from the end of the queue.
+        // Otherwise each duplicate would move that end further, without bound.
         let copy = passage.copy.map(|behind| at.max(alone + hold + behind));
         if passage.hold.is_none() {
             self.floor = copy.unwrap_or(at);
@@ -420,11 +420,11 @@ enum Action {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Passage {
     pub delay: Nanos,
-    /// How much longer it is held back, if it is.
+    /// The extra delay during which later messages may overtake this one, if it is reordered.
     pub hold: Option<Nanos>,
-    /// How much later its copy follows, if it is duplicated.
+    /// How long after the message its duplicate arrives, if it is duplicated.
     pub copy: Option<Nanos>,
-    /// In bytes per second.
+    /// The link's bandwidth in bytes per second, if it is limited.
     pub bandwidth: Option<NonZeroU64>,
     /// Whether a TCP segment with data is replaced by an RST to each end.
     pub resets: bool,
@@ -447,7 +447,7 @@ impl Rule {
         if let Action::Shape { params, .. } = &self.action { params.bandwidth } else { None }
     }
 
-    /// Decides about one message. `None` drops it.
+    /// Samples what this rule does to one message. `None` drops the message.
     fn draw(&mut self, moment: Nanos) -> Option<Passage> {
         match &mut self.action {
             Action::Cut | Action::NoPower(_) => None,
@@ -460,7 +460,7 @@ impl Rule {
 }
 
 impl Passage {
-    /// Neither overtaken nor duplicated.
+    /// The same passage without reordering and duplication.
     fn in_order(self) -> Passage {
         Passage { hold: None, copy: None, ..self }
     }
@@ -486,7 +486,7 @@ fn up_to(most: Nanos, rng: &mut Rng) -> Nanos {
 }
 
 impl Passage {
-    /// This rule and then the next. Delays add up, but a message has at most one copy.
+    /// Combines the effects of two rules on one message. Delays add up, but a message has at most one duplicate.
     fn then(self, next: Passage) -> Passage {
         let hold = match (self.hold, next.hold) {
             (Some(one), Some(other)) => Some(one + other),

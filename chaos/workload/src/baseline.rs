@@ -1,4 +1,4 @@
-//! Decides what the baseline of a plan has.
+//! Chooses a plan's baseline (what is tried before the faults and required again after them), and how long it waits for recovery.
 
 use super::Workload;
 use super::script::Numbers;
@@ -10,15 +10,15 @@ use chaos_plan::plan::server::ClientRules;
 use chaos_plan::plan::{Baseline, Plan, Property, Silence};
 use chaos_plan::plan::{ReadNodes, Wait};
 
-/// The most values that one operation writes: those of a transaction.
+/// The maximum number of values that one operation writes, which a transaction reaches.
 pub const VALUES_PER_OPERATION: u64 = 4;
 
 /// How often in a row an operation must succeed to count as reliable.
 const STREAK: u32 = 5;
-/// The most concurrent reads of a baseline.
+/// The maximum number of concurrent reads in a baseline.
 const CONCURRENCY: u8 = 8;
 
-/// Adds what the run records before its faults, and how it waits for that after them.
+/// Adds the baseline to a plan, and the rules for waiting for recovery after the faults.
 pub(super) fn add(mut plan: Plan, workload: &Workload) -> Plan {
     // Without a property that has a time limit, no verdict depends on the wait.
     let is_timed = plan.oracle.checks.iter().any(|check| check.definition().timed)
@@ -56,7 +56,7 @@ fn baseline(plan: &Plan, workload: &Workload) -> Baseline {
     let has_faults = !workload.faults.is_empty() || !plan.script().is_empty();
     let compares = has_faults && plan.oracle.checks.contains(&Property::RECOVERY);
     let planned = plan.operations().count();
-    // Known systems start empty.
+    // Only a user's server may have data at the start. The systems that chaos knows by name start empty.
     let may_have_data = plan.target.server().is_some()
         && Api::of(&workload.profile).probe.is_some()
         && plan.oracle.checks.iter().any(|check| check.has(Trait::ComparesData));
@@ -77,7 +77,7 @@ fn baseline(plan: &Plan, workload: &Workload) -> Baseline {
     }
 }
 
-/// None if reads have an effect, if each would need a process of its own, or if the workload asks for a single client.
+/// The maximum number of concurrent reads. None if reads have side effects, each needs its own process, or the workload wants one client.
 fn concurrency(plan: &Plan, workload: &Workload) -> Option<u8> {
     let is_cheap = match &plan.target.server()?.client {
         ClientRules::Http(rules) => rules.command.is_empty(),
@@ -89,8 +89,8 @@ fn concurrency(plan: &Plan, workload: &Workload) -> Option<u8> {
     (is_possible && workload.sampling.has_concurrent_baseline()).then_some(CONCURRENCY)
 }
 
-/// Half of the drills pause or isolate their victims, if the workload has that fault. Silence takes longer to notice
-/// than a closed connection, so a stated `recovery` may not allow for it.
+/// Samples whether the drill pauses or isolates its victims instead of killing them. Half of the drills do, if the workload has
+/// such a fault. None do if it states `recovery`, because a silent node takes longer to detect than a closed connection.
 fn silence(plan: &Plan, workload: &Workload) -> Option<Silence> {
     let (server, rng) = (plan.target.server()?, &mut Rng::stream(plan.id.seed, "silent drill"));
     if plan.drill().is_empty()
@@ -106,8 +106,8 @@ fn silence(plan: &Plan, workload: &Workload) -> Option<Silence> {
     rng.pick(&Vec::from_iter(allowed.filter_map(Silence::of))).copied()
 }
 
-/// The operations of clients, and the final read. Where a write may use up what clients are to compete for, half of the
-/// runs have only the reads.
+/// The operations that the baseline tries: those of the clients, and the final read. If writes may use up a
+/// resource that clients are meant to compete for, half of the runs try only the reads.
 fn operations(workload: &Workload, seed: u64) -> Vec<String> {
     let is_used = |known: &&Operation| {
         known.f == workload.final_read()
@@ -123,7 +123,7 @@ fn operations(workload: &Workload, seed: u64) -> Vec<String> {
     used.iter().map(|operation| operation.f.to_owned()).collect()
 }
 
-/// Whether only the first writes may succeed: those that sell a stock, decide a key, or compare it with nil.
+/// Whether only the first few writes may succeed, as with a limited stock, a write-once key, or a compare-and-set against nil.
 fn may_be_scarce(workload: &Workload, used: &[&Operation]) -> bool {
     let (api, server) = (Api::of(&workload.profile), workload.target.server());
     let has_rules = !workload.oracle.refusals.is_empty()

@@ -1,6 +1,6 @@
-//! From a workload and a seed to a plan.
+//! Samples a plan from a workload and a seed.
 //!
-//! Each concern draws from a random stream of its own, so that one more fault changes no operation.
+//! Each part of a plan is sampled from a random stream of its own, so that adding a fault changes no operation.
 
 pub use super::stored::{possible_plans, saved_plan};
 
@@ -14,16 +14,16 @@ use chaos_plan::plan::{
     ReadNodes, Schedule,
 };
 
-/// How often an option that the workload does not set differs from its default, in millionths.
+/// The probability, in millionths, that an option which the workload does not set gets a sampled value instead of its default.
 const VARIED: u32 = 500_000;
 
-/// How many runs of a swarm have the tour that their workload allows, in millionths. It takes seconds.
+/// The probability, in millionths, that a swarm run ends with a tour if its workload allows one. It is low because a tour takes seconds.
 const TOURS: u32 = 250_000;
 
-/// A default deadline allows for this many timeouts, as 3 s do for Raft's usual 150 ms.
+/// A default deadline lasts at least this many of the system's timeouts, as 3 s do for Raft's usual 150 ms.
 const TIMEOUTS_PER_DEADLINE: u64 = 20;
 
-/// The plan of a seed.
+/// Samples the plan of a seed.
 pub fn plan(workload: &Workload, seed: u64) -> Plan {
     let mut workload = choose(workload, seed);
     let mut faults = strikes::plan(&workload, seed);
@@ -33,7 +33,7 @@ pub fn plan(workload: &Workload, seed: u64) -> Plan {
     with_faults(&workload, seed, faults)
 }
 
-/// The plan of a seed with other faults. The workload has [its choices](choose).
+/// Samples the plan of a seed, but with the given faults. [Its choices](choose) must already be applied to the workload.
 pub fn with_faults(workload: &Workload, seed: u64, faults: Vec<PlannedFault>) -> Plan {
     let tour = tour(workload, &mut Rng::stream(seed, "tour"));
     let drill = match tour.is_empty() {
@@ -60,7 +60,7 @@ pub fn with_faults(workload: &Workload, seed: u64, faults: Vec<PlannedFault>) ->
     plan.add_senders();
     script::add_keys(&mut plan);
     if let Some(time) = slowdown(workload) {
-        // Its default follows `recovery`, but elections are no slower.
+        // Fix `failover` before extending `recovery`, from which its default derives: these options do not slow down elections.
         plan.oracle.failover = plan.oracle.failover.or(plan.failover());
         plan.oracle.recovery += time;
     }
@@ -86,8 +86,8 @@ fn load(workload: &Workload, clients: Vec<ClientPlan>) -> Load {
     }
 }
 
-/// `recovery` and `settle`. Their defaults are extended, because any time in the workload's options may be a timeout that the cluster
-/// must wait for. Zero means that there is nothing to wait for.
+/// The plan's `recovery` and `settle`. Their defaults are extended, because any duration in the target's
+/// options may be a timeout that the cluster must wait for. A default of zero is not extended.
 fn deadlines(chosen: &Workload) -> [Nanos; 2] {
     let may_extend = chosen.extends_defaults && chosen.sampling.allows_for_long_timeouts();
     let stated = chosen.option_times().filter(|(name, _)| may_extend && !chosen.is_varied(name));
@@ -115,7 +115,7 @@ fn slowdown(chosen: &Workload) -> Option<Nanos> {
     slow.map(|(_, time)| *time).max()
 }
 
-/// The plan of a seed in which steps inject the faults and give the clients their operations, for at most this time.
+/// The plan of a seed in which a script injects the faults and assigns the clients' operations. It runs for at most `duration`.
 pub fn with_script(
     workload: &Workload,
     seed: u64,
@@ -127,7 +127,7 @@ pub fn with_script(
     baseline::add(empty.with_duration(duration).with_script(script), workload)
 }
 
-/// The checks without those that need an option of the target that is off.
+/// The workload's checks, except those that need a target option which is turned off.
 fn checks(workload: &Workload) -> Vec<Property> {
     let options = &workload.target.options.0;
     let is_off = |option: &str| options.get(option) == Some(&Value::Bool(false));
@@ -137,7 +137,7 @@ fn checks(workload: &Workload) -> Vec<Property> {
     workload.oracle.checks.iter().copied().filter(|check| !left_out(check)).collect()
 }
 
-/// The workload with one value of each list of choices.
+/// Returns the workload with one sampled value for each setting that lists several.
 pub fn choose(workload: &Workload, seed: u64) -> Workload {
     fn pick<T: Clone>(from: &[T], to: &mut T, rng: &mut Rng) {
         if let Some(picked) = rng.pick(from) {
@@ -158,7 +158,7 @@ pub fn choose(workload: &Workload, seed: u64) -> Workload {
         pick(&values, chosen.target.options.0.entry(name).or_default(), rng);
     }
     for (name, values) in chosen.variety.iter().filter(|_| workload.swarm) {
-        // A stream of its own, so that a target's new option changes nothing else.
+        // Each option has its own random stream, so that adding an option to a target changes no other sampled value.
         let rng = &mut Rng::stream(seed, &format!("option {name}"));
         let value = rng.pick(values).filter(|_| rng.chance(VARIED));
         chosen.target.options.0.extend(value.map(|value| (name.clone(), value.clone())));
@@ -172,7 +172,7 @@ pub fn choose(workload: &Workload, seed: u64) -> Workload {
     chosen
 }
 
-/// Whether the first write of a key decides it for ever. A few keys would all be decided before the first fault.
+/// Whether keys are write-once and their number is not stated. A run then needs many, or all would be written before the first fault.
 fn decides_keys(workload: &Workload) -> bool {
     workload.sampling.has_final_checks()
         && workload.is_default.keys
@@ -184,17 +184,17 @@ fn decides_keys(workload: &Workload) -> bool {
         && workload.profile.write.is_some_and(|f| Api::of(&workload.profile).creating.contains(&f))
 }
 
-/// Draws the drill of a run.
+/// Samples the victims of the drill at the end of a run. Empty if the run has no drill.
 fn drill(workload: &Workload, faults: &[PlannedFault], rng: &mut Rng) -> Vec<NodeSpec> {
     let (nodes, options) = (workload.target.serving(workload.nodes), &workload.target.options);
-    // Without faults, nothing may go wrong at the end either.
+    // By default, a workload without faults gets no drill either.
     let wanted = workload.drill.unwrap_or(!workload.faults.is_empty());
     let spare = match workload.profile.spare {
         Some(spare) if wanted => spare(nodes, options),
         None if workload.drill == Some(true) => NodeSpec::Minority.count(nodes),
         Some(_) | None => 0,
     };
-    // If the faults hit only certain nodes, those are the ones that may have stopped taking part.
+    // If the faults hit only certain nodes, those may have stopped participating. Kill the others, so that the cluster depends on them.
     if spare > 0 && workload.is_external && workload.sampling.drill_needs_victims() {
         let rules: Vec<_> =
             faults.iter().map(|it| it.fault.clone().victims_mut().copied()).collect();
@@ -210,7 +210,7 @@ fn drill(workload: &Workload, faults: &[PlannedFault], rng: &mut Rng) -> Vec<Nod
     vec![victims; usize::from(spare)]
 }
 
-/// Draws the majorities of a tour. Each begins with the last node of the one before.
+/// Samples the majorities of a tour, which must serve in turn. Each begins with the last node of the previous one.
 fn tour(workload: &Workload, rng: &mut Rng) -> Vec<Vec<NodeId>> {
     let nodes = workload.target.serving(workload.nodes);
     let spare = workload.profile.spare.map(|spare| spare(nodes, &workload.target.options));
@@ -225,7 +225,7 @@ fn tour(workload: &Workload, rng: &mut Rng) -> Vec<Vec<NodeId>> {
     (0..=ring.len()).map(majority).collect()
 }
 
-/// Draws an item, with a probability in proportion to its weight.
+/// Samples an item, with a probability proportional to its weight.
 pub fn weighted<'a, T>(mix: &[(&'a T, u32)], rng: &mut Rng) -> &'a T {
     let total: u64 = mix.iter().map(|(_, weight)| u64::from(*weight)).sum();
     let mut left = rng.below(total);

@@ -1,12 +1,12 @@
-//! Workloads, and the plans that seeds make of them.
+//! Loads workload files, and samples a plan from a workload and a seed.
 //!
 //! To follow a key of a workload file, read these in order:
 //!
 //! 1. `file.rs` declares the key in `File`, whose documentation is the schema, and `loader.rs` checks its value.
-//!    Every error has its place in the file. Faults have their own keys: see [`chaos_plan::faults`]. So have
+//!    Every error has a location in the file. Other modules read the keys of faults ([`chaos_plan::faults`]),
 //!    `steps` (`script.rs`) and the target (`target.rs`).
-//! 2. A [`Workload`] is the result. It is valid.
-//! 3. `draw.rs` makes a [`Plan`](chaos_plan::plan::Plan) of it and a seed.
+//! 2. The result is a [`Workload`], which is always valid.
+//! 3. `draw.rs` samples a [`Plan`](chaos_plan::plan::Plan) from the workload and a seed.
 //!
 //! Nothing here is a stable API.
 
@@ -62,19 +62,19 @@ use std::sync::Arc;
 #[derive(Clone, Debug)]
 pub struct Workload {
     pub name: String,
-    /// One line; may be empty.
+    /// A one-line description, which may be empty.
     pub about: String,
-    /// Empty if it runs in all that its target allows.
+    /// The modes in which the workload may run. Empty means all modes that its target supports.
     pub modes: BTreeSet<modes::Mode>,
     pub target: TargetPlan,
     pub nodes: u16,
-    /// Its properties and their limits. A plan extends the default limits if its options need more time.
+    /// The properties to check, and their limits. A plan extends the default limits if the target's options need more time.
     pub oracle: Oracle,
     pub policy: ClientPolicy,
     pub is_default: OmittedKeys,
     /// The number of clients that work at once. May be 0 if there is a script. Without a client API they run test commands.
     pub clients: u16,
-    /// For how long clients work and faults strike.
+    /// For how long clients work and faults are injected.
     pub duration: Nanos,
     /// An upper bound of the system's timeouts, if its options may not state them.
     pub assumed_timeout: Option<Nanos>,
@@ -83,66 +83,66 @@ pub struct Workload {
     pub every: Nanos,
     /// The number of keys.
     pub keys: u16,
-    /// The number of further keys, which are seldom overwritten. Each run samples it.
+    /// The number of additional keys that are seldom overwritten. Each run samples this number.
     pub cold_keys: u16,
-    /// How many of them clients use at a time, unless they use all.
+    /// The number of keys that clients use at any one time. None if they use all keys.
     pub hot_keys: Option<u16>,
-    /// The operations of clients.
+    /// The operations that clients send, with their weights.
     pub operations: Mix,
-    /// The target's defaults.
+    /// The target's client API: its operations and their defaults.
     pub profile: Profile,
-    /// In bytes. None if the workload leaves it to the search.
+    /// The maximum size of a written value, in bytes. None if the workload leaves it to the search.
     pub max_value_size: Option<u32>,
     /// Whether threads are preempted between instructions.
     pub preemption: bool,
-    /// The commands of its test templates. The caller finds them, because they may be in images.
+    /// The commands of the workload's test templates. The caller fills this in, because they may be inside container images.
     pub templates: Vec<TemplateFile>,
-    /// The links between nodes when nothing is wrong.
+    /// The links between nodes while no fault is active.
     pub network: LinkParams,
-    /// The faults. Empty if there is a script.
+    /// The sources from which faults are sampled. Empty if there is a script.
     pub faults: Vec<Source>,
-    /// The kinds of fault whose extremes the search adds, because the workload does not list its faults.
+    /// The kinds of fault that the search may add in extreme forms, although the workload does not list them.
     pub implied_faults: Vec<&'static str>,
     pub script: Vec<Part>,
-    /// Whether each seed draws which of the faults are on, and how hard they strike.
+    /// Whether each seed samples which kinds of fault are enabled, and their intensity (swarm testing).
     pub swarm: bool,
-    /// Whether runs end with a drill. If the file does not say, the target's promise decides.
+    /// Whether runs end with a drill, which kills nodes one by one. If None, that depends on how many
+    /// failures the target claims to tolerate.
     pub drill: Option<bool>,
-    /// Whether some runs end with a tour instead.
+    /// Whether some runs end with a tour instead of a drill: one bare majority after another must serve.
     pub tour: bool,
-    /// The last part of the duration, in which no fault strikes.
+    /// The length of the period at the end of `duration` in which no fault is injected.
     pub calm: Nanos,
     /// The operation that reads a key, and shows that the cluster serves.
     pub read: &'static Operation,
-    /// Whether long times in the options extend the defaults of `recovery` and `settle`, which the user does not expect to be missed.
+    /// Whether long timeouts in the target's options extend the default deadlines `recovery` and `settle`.
     pub extends_defaults: bool,
-    /// The longest start that a health check allows, unless the file states `recovery`. The caller finds it, because
-    /// images have health checks, too.
+    /// The longest startup time that a health check allows. None if the file states `recovery`. The caller
+    /// fills this in, because container images have health checks, too.
     pub startup: Option<Nanos>,
     pub overtime: Option<Overtime>,
     /// Whether its nodes are programs that were not written for chaos.
     pub is_external: bool,
-    /// The protocol's own default, which replaces a shorter one. None if the file states `settle`.
+    /// The protocol's own default for `settle`, which replaces a shorter general default. None if the file states `settle`.
     pub default_settle: Option<Nanos>,
-    /// The known weakness that the workload demonstrates.
+    /// The property that runs are expected to violate, if the workload demonstrates a known weakness.
     pub expect: Option<Property>,
-    /// The codes of the warnings that it allows.
+    /// The codes of the warnings that the workload allows.
     pub allowed_warnings: BTreeSet<String>,
     /// The findings in `accept`, with their reasons.
     pub accepted: std::collections::BTreeMap<Id, String>,
-    /// What the caller has found out about it since it was loaded.
+    /// The warnings about the workload, from the loader and from its caller.
     pub diagnostics: BTreeSet<Diagnostic>,
-    /// Those that the file names in `checks`.
+    /// The properties that the file explicitly names in `checks`.
     pub requested: Vec<Property>,
-    /// Checks that a run leaves out if this option of the target is false.
+    /// Pairs of a property and a target option. A run does not check the property if the option is false.
     pub conditions: Vec<(Property, &'static str)>,
     pub choices: Choices,
-    /// The target's settings that are not in the file, with values that seeds draw instead of the
-    /// defaults.
+    /// The target's settings that the file does not set, each with the values that a seed may sample instead of the default.
     pub variety: OptionValues,
     /// See [`chaos_node::Target::slow_variety`].
     pub slow_variety: &'static [(&'static [&'static str], Nanos)],
-    /// Each seed samples one of them. Empty if the file has none.
+    /// The variants of the workload, of which each seed samples one. Empty if the file has none.
     pub variants: Arc<[Variant]>,
 }
 
@@ -150,23 +150,22 @@ pub struct Workload {
 #[derive(Clone, Copy, Debug)]
 pub struct OmittedKeys {
     pub clients: bool,
-    /// If it is omitted, chaos extends a run that has a long fault.
+    /// Whether `duration` is omitted. chaos then extends a run that has a long fault.
     pub duration: bool,
     pub rate: bool,
     pub keys: bool,
-    /// Both `faults` and `default_faults`.
+    /// Whether both `faults` and `default_faults` are omitted.
     pub faults: bool,
 }
 
 /// Operations with their weights. At least one weight is not 0.
 pub type Mix = Vec<(&'static Operation, u32)>;
 
-/// The settings with a list of values in the file. Each seed draws one value of each list. The fields
-/// of the [`Workload`] hold the first values.
+/// The settings with a list of values in the file. Each seed samples one value of each list. The fields of
+/// the [`Workload`] hold the first values.
 ///
-/// A bug that three nodes with short timeouts show within a second may never show with five patient
-/// ones, or the other way round. So a campaign can try many configurations (Groce et al., *Swarm
-/// Testing*, ISSTA 2012).
+/// A bug that three nodes with short timeouts show within a second may never show with five nodes and long timeouts, or
+/// the other way round. So a campaign can try many configurations (Groce et al., *Swarm Testing*, ISSTA 2012).
 #[derive(Clone, Debug, Default)]
 pub struct Choices {
     pub nodes: Vec<u16>,
@@ -174,12 +173,12 @@ pub struct Choices {
     pub keys: Vec<u16>,
     pub every: Vec<Nanos>,
     pub operations: Vec<Mix>,
-    /// The target's settings.
+    /// The values listed for each of the target's settings.
     pub options: OptionValues,
 }
 
 impl Workload {
-    /// The names of the faults that may strike, for the start of a campaign.
+    /// The names of the faults that may be injected, as printed at the start of a campaign.
     pub fn fault_names(&self) -> BTreeSet<String> {
         match self.script.is_empty() {
             true => self.sources().map(|source| source.kind.to_owned()).collect(),
@@ -188,7 +187,7 @@ impl Workload {
         }
     }
 
-    /// Whether unmodified programs get some of its faults only in exact runs, and it is about those.
+    /// Whether the workload has a fault for which chaos selects deterministic mode if the target is an unmodified program.
     pub fn needs_exact(&self) -> bool {
         self.sources().any(|source| source.draw.needs_exact)
     }
@@ -217,14 +216,14 @@ impl Workload {
         self.variety.iter().any(|(name, _)| *name == option)
     }
 
-    /// The faults of all its runs.
+    /// The sources of the faults that any of its runs may have, over all variants and the script.
     pub(crate) fn sources(&self) -> impl Iterator<Item = &Source> {
         let own = self.faults.iter().filter(|_| self.variants.is_empty());
         own.chain(self.variants.iter().flat_map(Variant::faults))
             .chain(script::sources(&self.script))
     }
 
-    /// All numbers of nodes that its runs may have.
+    /// All cluster sizes that the workload's runs may have.
     pub fn sizes(&self) -> Vec<u16> {
         if !self.variants.is_empty() {
             let sizes: BTreeSet<u16> = self.variants.iter().flat_map(Variant::sizes).collect();

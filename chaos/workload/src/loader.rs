@@ -1,4 +1,4 @@
-//! Reads a workload file: checks the values of its [keys](File), and puts defaults for missing ones.
+//! Reads a workload file: validates the values of its [keys](File), and fills in defaults for missing ones.
 
 use super::defaults::Defaults;
 use super::file::{File, TimeoutsFile};
@@ -22,16 +22,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Arc;
 
-/// The most operations that clients may start in a run.
+/// The maximum number of operations that clients may start in a run.
 pub const MOST_OPERATIONS: u64 = 1_000_000;
 
-/// How long nodes that answer with what they have themselves may differ after the last fault.
+/// How long replicas that respond from their local state may disagree after the last fault, by default.
 const TIME_TO_AGREE: Nanos = Nanos::from_secs(2);
 
 /// Reads a workload. `file` is its name as the user gave it.
 ///
 /// # Errors
-/// The first mistake, with its place.
+/// The first error in the file, with its location.
 pub fn load(file: &str, text: &str, targets: &Targets) -> Result<Workload, Diagnostic> {
     let document = Document { name: file, text };
     let tree = Tree::parse(text).map_err(|misfit| document.misfit(misfit))?;
@@ -84,7 +84,7 @@ struct Loader<'a> {
 }
 
 impl Loader<'_> {
-    /// `nodes` is the smallest of the sizes, which limits what is possible.
+    /// Validates the remaining keys and builds the workload. `nodes` is the smallest cluster size, against which limits are checked.
     #[allow(clippy::too_many_lines, reason = "it has one line for each key")]
     fn workload(
         &self,
@@ -104,7 +104,7 @@ impl Loader<'_> {
         let clients = self.clients(&raw, &target, &sizes, scripted)?;
         let every = self.every(&raw, duration * u64::from(clients != [0]))?;
         let (keys, hot) = self.keys(raw.keys.clone(), raw.hot_keys.take(), &target, &checks)?;
-        // A removal that may be lost would excuse the loss of everything.
+        // With `may_lose`, omit removals from the default operations: a removal that may be lost would excuse any missing data.
         let keeps_removals = raw.may_lose.is_none() || raw.operations.is_some();
         let mut operations = self.operations(raw.operations.take(), &profile, &subject)?;
         operations[0]
@@ -188,7 +188,7 @@ impl Loader<'_> {
         })
     }
 
-    /// The target, if the other keys suit it.
+    /// Reads the target, and rejects other keys that do not apply to it.
     fn target(
         &self,
         raw: &mut File,
@@ -200,7 +200,7 @@ impl Loader<'_> {
         Ok((target, subject, options))
     }
 
-    /// The random faults and the script.
+    /// Reads the sources of random faults, and the steps of the script.
     fn faults(
         &self,
         raw: &mut File,
@@ -245,7 +245,7 @@ impl Loader<'_> {
                 .filter(|known| !target.is_clientless() && subject.can(known.f))
                 .collect(),
             write: profile.write,
-            // Runs with the default keys may have further ones.
+            // If the file does not state `keys`, a run may have more keys than the default, so a script may name up to 1000.
             most_keys: match keys.into_iter().max() {
                 Some(most) if most == 1 || raw.keys.is_some() => most,
                 _ => 1000,
@@ -263,7 +263,7 @@ impl Loader<'_> {
         self.document.mistake(location, message)
     }
 
-    /// Rejects keys about clients if there are none.
+    /// Rejects cluster keys if the target is a `test`, and client keys if the target has no client API.
     fn check_clientless(&self, raw: &File, target: &TargetPlan) -> Result<(), Diagnostic> {
         let of_cluster = [
             raw.nodes.as_ref().map(|it| it.place),
@@ -314,7 +314,7 @@ impl Loader<'_> {
         }
     }
 
-    /// The numbers of keys, and that of hot keys.
+    /// The choices for the number of keys, and the number of hot keys, which clients use at any one time.
     fn keys(
         &self,
         written: Option<Spanned<OneOf<String>>>,
@@ -326,7 +326,7 @@ impl Loader<'_> {
             return Ok((vec![0], self.hot_keys(hot, &[0])?));
         }
         let has_one = target.server().is_some_and(|server| server.has_one_key());
-        // The next write repairs a cache that missed one, so some keys must get their last write during a fault.
+        // The next write repairs a cache that missed one. With many keys and few hot ones, some keys get their last write during a fault.
         if checks.contains(&Property::EVENTUAL) && !has_one && written.is_none() && hot.is_none() {
             return Ok((vec![30], Some(3)));
         }
@@ -356,7 +356,7 @@ impl Loader<'_> {
         }
     }
 
-    /// A script needs none. A node without a sticky client would seem not to serve.
+    /// The choices for the number of clients. A script needs none. With `sticky`, each node needs one, or it would seem not to serve.
     fn clients(
         &self,
         raw: &File,
@@ -380,7 +380,7 @@ impl Loader<'_> {
         Ok(self.bounded(written, 0, 0..=100, "retries")?[0].into())
     }
 
-    /// Rejects an upgrade that could never happen.
+    /// Rejects an `upgrade` fault without a new version, and a new version without that fault.
     fn check_upgrade(
         &self,
         faults: &[&Source],
@@ -399,7 +399,7 @@ impl Loader<'_> {
         Err(self.mistake(Location::UNKNOWN, message.to_owned()))
     }
 
-    /// The numbers of a key, at least one.
+    /// Parses a key's number or list of numbers, and checks each against `range`. The result is never empty.
     fn bounded(
         &self,
         written: Option<Spanned<OneOf<String>>>,
@@ -424,7 +424,7 @@ impl Loader<'_> {
         numbers.into_iter().map(number).collect()
     }
 
-    /// The mean times between two operations, at least one.
+    /// Converts each value of `rate` into the mean time between two operations. The result is never empty.
     fn every(&self, raw: &File, duration: Nanos) -> Result<Vec<Nanos>, Diagnostic> {
         let (all, place) = match raw.rate.clone() {
             None => (vec![Nanos::from_secs(1) / self.defaults.rate], raw.place_of_duration()),
@@ -474,7 +474,7 @@ impl Loader<'_> {
         }
     }
 
-    /// What the file says about the drill or the tour.
+    /// Reads the key `drill` or `tour`, and rejects it if the workload cannot support it. None if the file omits it.
     fn ending(
         &self,
         key: &str,
@@ -596,7 +596,7 @@ impl Loader<'_> {
     }
 }
 
-/// The subject's profile, without a write that its client cannot do.
+/// The target's profile. Its `write` is None if the client does not support that operation.
 fn profile(subject: &Subject) -> Profile {
     let profile = subject.profile();
     Profile { write: profile.write.filter(|write| subject.can(write)), ..profile }
@@ -604,7 +604,7 @@ fn profile(subject: &Subject) -> Profile {
 
 /// The options that seeds sample because the workload does not set them.
 fn variety(subject: &Subject, target: &TargetPlan) -> OptionValues {
-    // A program of the user's may be older than an option, or have none of them.
+    // Sample no options for a user's own program, which may not know them.
     let mut variety = if target.program().is_none() { subject.variety() } else { Vec::new() };
     variety.retain(|(key, _)| !target.options.0.contains_key(key));
     variety
@@ -638,7 +638,7 @@ fn implied_faults(raw: &File, target: &TargetPlan, nodes: u16) -> Vec<&'static s
         (_, Some(DefaultFaults::Extended | DefaultFaults::Thorough)) => vec![reset::KIND.name],
         _ => return Vec::new(),
     };
-    // The services of a Compose project lose their names in every kill.
+    // Compose projects need no `vanish` fault, because a killed service already loses its host name.
     if nodes > 1 && target.server().is_some() && !target.names().are_services() {
         kinds.push(vanish::KIND.name);
     }

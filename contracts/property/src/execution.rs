@@ -1,6 +1,6 @@
 //! What happened in a run, as recorded: the evidence that checks read and reports show.
 //!
-//! All times are true time since the run began, by one clock for all nodes and clients.
+//! All times count from the start of the run, on one reference clock for all nodes and clients.
 
 use crate::Exactness;
 use chaos_checker::history::Event;
@@ -19,8 +19,8 @@ pub struct Execution {
     pub trace: Vec<Traced>,
     /// The [marks](chaos_node::Mark) that nodes reached.
     pub reached: BTreeSet<String>,
-    /// The messages between nodes. The simulator records them on request, and some systems report them.
-    /// For the others see `traffic`.
+    /// The messages between nodes. The simulator records them on request, and some systems report them. For
+    /// other systems, `traffic` has only counts.
     pub messages: Option<Messages>,
     /// The planned faults, in the plan's order.
     pub faults: Vec<FaultRecord>,
@@ -32,21 +32,19 @@ pub struct Execution {
     pub nodes: Vec<NodeRecord>,
     /// When the run passed from one phase into the next.
     pub phases: Phases,
-    /// Processor time of the nodes, if they are processes.
+    /// The CPU time of the nodes, if they are processes.
     pub node_cpu: Nanos,
-    /// By how much something was late at most because it had no processor: an action of the tester, a
-    /// frame in its switch, or a node. If it is long, the machine was overloaded, and slowness does not
-    /// count against the system.
+    /// The longest delay that waiting for a CPU caused: to an action of chaos, a frame in its virtual switch, or a
+    /// node. If it is long, the machine was overloaded, and slowness does not count against the system under test.
     pub lag: Nanos,
-    /// Frames that the tester itself lost on real processes, because a queue was full. They do not
-    /// count against the system either.
+    /// The number of network frames that chaos itself dropped because a queue was full. They do not count against the system under test.
     pub lost: u64,
     /// In the simulator, a hash of everything that happened, in order.
     pub trace_hash: Option<TraceHash>,
-    /// For an exact run that was executed twice.
+    /// For an exact run that was executed twice: whether it reproduced, and the kernel and programs that it depends on.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub exact: Option<Exactness>,
-    /// Why the run cannot be judged, if it cannot.
+    /// Why the run is inconclusive, if it could not be checked.
     pub trouble: Option<String>,
 }
 
@@ -91,30 +89,30 @@ impl<'de> Deserialize<'de> for TraceHash {
     }
 }
 
-/// An observation with its origin.
+/// An entry of the trace: an observation, with the node that reported it and its time.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Traced {
-    /// True time since the run began.
+    /// The time since the run began, on the reference clock.
     pub time: Nanos,
     /// The node that reported it.
     pub node: NodeId,
-    /// That node's own clock.
+    /// The time on that node's own clock, which a fault may have skewed.
     pub clock: Nanos,
-    /// What it reported.
+    /// What the node reported.
     pub observation: Observation,
 }
 
 /// The messages between nodes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Messages {
-    /// The recorded ones, in the order in which they were sent.
+    /// The recorded messages, in the order in which they were sent.
     pub sent: Vec<MessageRecord>,
-    /// How many were sent after the recorder was full.
+    /// The number of messages that were not recorded, because the limit was reached.
     pub left_out: u64,
 }
 
 impl Messages {
-    /// How many are recorded at most: some 30 MB.
+    /// The maximum number of recorded messages, which take about 30 MB.
     pub const MOST: usize = 200_000;
 }
 
@@ -153,7 +151,7 @@ pub struct MessageRecord {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Drop {
-    /// The normal loss of the link.
+    /// The link's ordinary packet loss, which no fault caused.
     Loss,
     /// The fault with this index in the plan.
     Fault(usize),
@@ -168,23 +166,23 @@ pub struct FaultRecord {
     pub kind: String,
     /// What was done, in words for people: `isolate n3`, `kill n1 n4`.
     pub what: String,
-    /// The nodes that it struck.
+    /// The nodes into which the fault was injected.
     pub victims: Vec<NodeId>,
     /// For a partition, the nodes that stay together. Nodes on no side form the rest.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub sides: Vec<Vec<NodeId>>,
-    /// The links that it cut, each with its sender and its receiver.
+    /// The directed links that the fault cut, as pairs of sender and receiver.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub cut: Vec<(NodeId, NodeId)>,
-    /// When it was attempted.
+    /// When the fault was due, and its injection was attempted.
     pub attempted: Nanos,
-    /// When it took effect; never if there was nothing to strike, such as no leader or a dead node.
+    /// When the fault was injected. None if it had no victim, for example because there was no leader or the node was dead.
     pub applied: Option<Nanos>,
-    /// When it ended.
+    /// When the fault was healed.
     pub ended: Option<Nanos>,
-    /// What shows that it made a difference, such as `412 frames dropped`; missing if it made none.
+    /// Evidence that the fault made a difference, such as `412 frames dropped`. None if it made none.
     pub effect: Option<String>,
-    /// The facts that `what` states in words.
+    /// The details of `what` in structured form, for code to read.
     #[serde(default, skip_serializing_if = "FaultDetail::is_empty")]
     pub detail: FaultDetail,
 }
@@ -197,7 +195,7 @@ pub struct FaultDetail {
     /// Why the fault was not injected, unless it merely had no victim.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub skipped: Option<Skipped>,
-    /// The node that was held for the injection, and the class of its I/O point, such as `sync:log>rename:log`.
+    /// The node whose thread was suspended for the injection, and the class of its I/O point, such as `sync:log>rename:log`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub point: Option<(NodeId, String)>,
     /// Whether an upgrade returned its victim to the old version.
@@ -219,9 +217,9 @@ impl FaultDetail {
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum Skipped {
-    /// The run's mode lacks this kind of fault.
+    /// The mode in which the run executed does not support this kind of fault.
     Unsupported,
-    /// Its event never occurred, a program had asked for no faults, or the injection failed.
+    /// The event that the fault waited for never occurred, a program had requested a period without faults, or the injection failed.
     Refused,
 }
 
@@ -243,41 +241,41 @@ impl FaultRecord {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ScriptEnd {
-    /// Every step held.
+    /// Every step of the script succeeded.
     Passed,
-    /// This step did not.
+    /// The script stopped at a step whose expectation was not met.
     Failed(ScriptFailure),
-    /// A step needs something that this world does not show.
+    /// A step waits for something that this mode cannot observe.
     Unseen(String),
 }
 
-/// A step of a script that did not hold.
+/// A step of a script whose expectation was not met.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ScriptFailure {
-    /// Its number among the steps that were played, from 1.
+    /// The step's position among the executed steps, counted from 1.
     pub step: usize,
-    /// Its line in the workload.
+    /// The step's line in the workload file.
     pub line: u64,
-    /// What it expects.
+    /// What the step expected.
     pub expected: String,
     /// What happened instead.
     pub seen: String,
-    /// When it began.
+    /// When the step began.
     pub entered: Nanos,
-    /// When it failed.
+    /// When the step failed.
     pub time: Nanos,
 }
 
 /// What the network did between nodes, in frames (real processes) or messages (simulator).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Traffic {
-    /// Delivered, copies included.
+    /// The number delivered, including duplicates.
     pub delivered: u64,
-    /// Dropped by a cut or by loss.
+    /// The number dropped by a cut link or by packet loss.
     pub dropped: u64,
-    /// Delivered twice.
+    /// The number delivered twice.
     pub duplicated: u64,
-    /// Delivered after later ones.
+    /// The number delivered after others that were sent later.
     pub reordered: u64,
 }
 
@@ -289,22 +287,22 @@ pub fn given_up(limit: Nanos) -> String {
 /// What happened to a node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeRecord {
-    /// How often it was started.
+    /// How often the node was started.
     pub starts: u32,
-    /// How it crashed, if it did. A kill by the tester is no crash.
+    /// How the node crashed, if it did. A kill by chaos is not a crash.
     pub crashed: Option<Crash>,
-    /// The end of its standard error, at most 64 KiB.
+    /// The end of the node's standard error, at most 64 KiB.
     pub stderr: String,
 }
 
-/// A crash: the node stopped by itself.
+/// A crash: a node exited although chaos had not stopped it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Crash {
-    /// When it was noticed.
+    /// When chaos noticed the crash.
     pub time: Nanos,
     /// The exit status in words: `exit status 101`, `signal 11`.
     pub status: String,
-    /// The end of its standard error, at most 4 KiB.
+    /// The end of the node's standard error before the crash, at most 4 KiB.
     pub last_words: String,
 }
 
@@ -313,17 +311,17 @@ impl Crash {
     pub fn place(&self) -> Option<&str> {
         let (_, behind) = self.last_words.split_once("panicked at ")?;
         let path = behind.lines().next()?.trim_end_matches(':');
-        // What comes before the package says nothing.
+        // Keep only the last three components of the path, since the directories above the package differ between machines.
         let start = path.rmatch_indices('/').nth(2).map_or(0, |(slash, _)| slash + 1);
         Some(&path[start..])
     }
 
-    /// The most informative line of its last words: the message of a Rust panic, the error of an exception,
-    /// or else the last line that is not empty.
+    /// The most informative line of `last_words`: the message of a Rust panic, the error of an exception, or
+    /// else the last line that is not empty.
     pub fn telling_line(&self) -> Option<&str> {
         let mut lines = self.last_words.lines().map(str::trim).filter(|line| !line.is_empty());
         let panicked = lines.clone().skip_while(|line| !line.contains("panicked at")).nth(1);
-        // `ReferenceError: x is not defined`, before the stack and the version of Node.js
+        // Matches a line such as `ReferenceError: x is not defined`, which Node.js prints before the stack and its version.
         let name = |line: &str| {
             line.split_once(": ")
                 .is_some_and(|(name, _)| name.ends_with("Error") && !name.contains(' '))
@@ -336,14 +334,14 @@ impl Crash {
 /// When a run passed from one phase into the next.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Phases {
-    /// The cluster first served; clients and faults start here.
+    /// When the cluster first served. Clients and faults start then.
     pub ready: Option<Nanos>,
-    /// All faults were over.
+    /// When all faults were healed.
     pub healed: Option<Nanos>,
-    /// The cluster served again: every final read was answered.
+    /// When the cluster served again after the faults: every final read had succeeded.
     pub recovered: Option<Nanos>,
-    /// It also served after each death of the drill, if there was one.
+    /// When the cluster served again after the last kill of the drill, if the run had a drill.
     pub drilled: Option<Nanos>,
-    /// The run ended.
+    /// When the run ended.
     pub end: Nanos,
 }

@@ -4,29 +4,29 @@ use super::{AllowedLoss, Plan};
 use crate::sample::Sample;
 use chaos_node::{Nanos, Value};
 
-/// The default records nothing, as for the protocols that chaos hosts.
+/// What to record before the faults. The default records nothing, which suits the Rust protocols that chaos hosts itself.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Baseline {
     /// The keys that are read first, so that the model starts from their values.
     pub keys: Vec<Value>,
     /// The names of the operations that are tried at each node.
     pub operations: Vec<String>,
-    /// The baseline writes only numbers above this one, which no client of the plan reaches.
+    /// The baseline writes only numbers above this one, so that its values differ from all that the plan's clients write.
     pub values_above: u64,
     /// How often in a row each operation is tried. 0 counts as 1.
     pub streak: u32,
-    /// The maximum number of reads that are tried at once, after the operations.
+    /// The maximum number of concurrent reads that are sent to a node, after the operations were tried.
     pub concurrency: Option<u8>,
-    /// The results of a boot without faults. They replace the run's own results wherever they are better.
+    /// The baseline of a boot without faults. It replaces the run's own baseline wherever more nodes succeeded in it.
     pub required: Vec<Sample>,
-    /// Whether a control has shown that the nodes can boot, so that an exit during this boot is a crash.
+    /// Whether a control run has shown that the nodes can boot, so that an exit during this boot counts as a crash.
     pub can_boot: bool,
-    /// Whether a control has served with the victims of this plan's silent drill dead.
+    /// Whether the cluster kept serving in a control run that killed the nodes which this plan's drill pauses or isolates.
     pub survives_death: bool,
 }
 
 impl Plan {
-    /// Leaves out a long wait for `may_lose` before the faults, unless a crash could then undo the `setup`.
+    /// Skips the wait for a long `may_lose` window before the faults, unless a crash could then lose the writes of `setup`.
     pub fn skip_long_window(&mut self) {
         let is_long =
             self.oracle.allowed_loss.and_then(AllowedLoss::window) > Some(Nanos::from_secs(30));
@@ -34,7 +34,7 @@ impl Plan {
             is_long && self.target.server().is_none_or(|server| server.setup.is_empty());
     }
 
-    /// Whether the workload declares that a node which does not lead responds with this HTTP status.
+    /// Whether the workload declares this HTTP status as a redirect, with which a node that is not the leader responds.
     pub fn is_redirect(&self, status: Option<u16>) -> bool {
         let rules = self.target.server().and_then(|server| server.http());
         status.is_some()

@@ -1,7 +1,7 @@
 //! The boot of an exact run, which many runs share.
 //!
-//! Runs with the same boot are forks of one machine. So they have the same first leader, and their programs have drawn
-//! the same random seeds. The boot stays, whatever shrinking removes from a plan.
+//! Runs with the same boot are forks of one snapshot. So they have the same first leader, and their programs
+//! have the same random seeds. Shrinking keeps the boot, whatever else it removes from a plan.
 
 use super::Plan;
 use crate::faults::disk::DiskTrouble::{Broken, Slow};
@@ -9,35 +9,35 @@ use crate::faults::{Fault, Trouble};
 use chaos_node::Value;
 use serde::{Deserialize, Serialize};
 
-/// So many consecutive seeds share a boot if their plans name none.
+/// The number of consecutive seeds that share a boot if their plans specify none.
 const SEEDS: u64 = 40;
 
-/// A campaign gets so many more boots each time that its number of runs doubles,
+/// The number of new boots that a campaign gets each time its number of runs doubles.
 const BOOTS_PER_DOUBLING: u64 = 10;
-/// until so many runs share one.
+/// The maximum number of a campaign's runs that share one boot.
 const MOST_SHARED: u64 = 32;
 
-/// From this work on, so many runs share a boot from the start of a campaign.
+/// Pairs of a boot's minimum cost (its `work`) and the number of runs that share such a boot from the start of a campaign.
 const SHARING: [(u64, u64); 2] = [(4_000, 4), (30_000, 8)];
 
 /// What decides the boot of a cluster, besides its target, size, network and timeouts.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Boot {
-    /// All that is random until the cluster serves follows from it.
+    /// The seed of all randomness until the cluster first serves.
     pub seed: u64,
-    /// The key whose read shows that the cluster serves, unless there is none.
+    /// The key that is read to detect that the cluster serves. Empty if the plan has no keys.
     pub keys: Vec<Value>,
     pub disks: Disks,
 }
 
 impl Boot {
-    /// How many of the first runs of a campaign share a boot that takes this work.
+    /// The number of runs that share a boot at the start of a campaign, given the boot's cost.
     pub fn sharers(work: u64) -> u64 {
         SHARING.iter().rfind(|(least, _)| work >= *least).map_or(1, |(_, runs)| *runs)
     }
 
-    /// The boot that a plan names, or else that of its seed. It supports all faults of the plan, even an edited one.
+    /// The boot that the plan specifies, or else the one derived from its seed. Its disks support all faults of the plan, even after edits.
     pub fn of(plan: &Plan) -> Boot {
         let disks = Disks::of(plan);
         match plan.exact.boot.clone() {
@@ -51,16 +51,16 @@ impl Boot {
 }
 
 impl Plan {
-    /// The same plan on the boot of this seed.
+    /// The same plan, but starting from the boot with this seed.
     #[must_use]
     pub fn with_boot(self, seed: u64) -> Plan {
         self.edited(|plan| plan.exact.boot = Some(Boot { seed, ..Boot::of(plan) }))
     }
 
-    /// The seed of its boot, if it is the run with this number of a campaign, counted from 0.
+    /// The seed of the plan's boot if it runs as number `number` of a campaign, counted from 0.
     ///
-    /// Some bugs need a certain startup, so at first only so many [sharers](Boot::sharers) have the same boot. Later
-    /// runs share more and more.
+    /// Some bugs need a particular startup, so at first only [sharers](Boot::sharers) runs have the same
+    /// boot. Later in the campaign, more and more runs share each boot.
     pub fn boot_in_campaign(&self, number: u64, sharers: u64) -> u64 {
         // A test command starts after the boot, so another boot would test nothing new.
         if self.target.is_test() {
@@ -73,7 +73,7 @@ impl Plan {
     }
 }
 
-/// The faults that the disks of nodes support, since that cannot change after the boot. Each includes those before it.
+/// The disk faults that the nodes support, which is fixed at boot. Each level includes the levels before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Disks {
@@ -85,7 +85,7 @@ pub enum Disks {
 }
 
 impl Disks {
-    /// The least that the faults of a plan need.
+    /// The lowest level that supports all faults of the plan.
     pub fn of(plan: &Plan) -> Disks {
         let troubles = plan.all_faults().filter_map(Fault::trouble);
         troubles.map(Disks::needed_for).max().unwrap_or(Disks::Reliable)
@@ -101,7 +101,7 @@ impl Disks {
 }
 
 impl Fault {
-    /// Whether it delays or fails fsyncs, which must then be intercepted from the start.
+    /// Whether the fault delays or fails fsyncs, which must then be intercepted from the start.
     pub fn affects_syncs(&self) -> bool {
         self.trouble().map(Disks::needed_for) == Some(Disks::Failing)
     }

@@ -1,4 +1,4 @@
-//! The part of a plan that boots a cluster. It has no operations of the history.
+//! The part of a plan that is needed to boot a cluster. It omits the clients' operations.
 
 use super::script::Act;
 use super::{Boot, Disks, LoggedCrashes, Plan, PlannedFault, PlannedOperation, TargetPlan};
@@ -15,19 +15,19 @@ pub struct ClusterSpec {
     pub nodes: u16,
     pub network: LinkParams,
     pub logged_crashes: LoggedCrashes,
-    /// The patterns of the plan's invariants.
+    /// The regular expressions that the plan's invariants forbid in the nodes' logs.
     pub never_logged: Vec<String>,
-    /// Whether the cluster is there for test commands.
+    /// Whether test commands run against the cluster.
     pub has_template: bool,
     pub sessions: Sessions,
-    /// The number of the client that finds out when the cluster serves.
+    /// The number of the client that polls the cluster until it serves.
     pub probe: u64,
-    /// A read of each key. The cluster serves when it responds to the first.
+    /// A read of each key. The cluster counts as ready once it responds to the first of them.
     pub reads: Vec<PlannedOperation>,
     pub disks: Disks,
     /// Whether nodes report how many messages they sent.
     pub counts_messages: bool,
-    /// Whether steps decide all that happens to the cluster.
+    /// Whether the workload's own `steps` decide all that happens to the cluster.
     pub is_scripted: bool,
     /// See [`Start::observe`](super::Start::observe).
     pub observe: Nanos,
@@ -77,7 +77,7 @@ impl ClusterSpec {
         }
     }
 
-    /// The cluster of a boot, which has nothing of the plan's seed, clients, keys and later faults.
+    /// The cluster of a boot that many runs share. It does not depend on the plan's seed, clients, keys or later faults.
     pub fn shared(plan: &Plan, boot: &Boot) -> ClusterSpec {
         let sessions = plan.boot_sessions(boot.seed);
         ClusterSpec {
@@ -90,7 +90,7 @@ impl ClusterSpec {
         }
     }
 
-    /// Its links when nothing is wrong.
+    /// The network links of the cluster while no fault is active.
     pub fn links(&self) -> Links {
         Links::new(usize::from(self.nodes) + 1, self.network, self.seed)
     }

@@ -4,10 +4,10 @@ use super::{Boot, Machine};
 use chaos_node::Nanos;
 use serde::{Deserialize, Serialize};
 
-/// The simulator and real-time runs ignore all of this.
+/// The settings of deterministic mode. The simulator and real-time runs ignore them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ExactPlan {
-    /// The boot that the run shares with others. By default it follows from the seed.
+    /// The boot that the run shares with other runs. If None, it is derived from the seed.
     pub boot: Option<Boot>,
     /// The changes of the random seed during the run, in order of time.
     pub noise: Vec<Noise>,
@@ -16,14 +16,14 @@ pub struct ExactPlan {
     pub preemption: bool,
 }
 
-/// From `at` on, the scheduling noise, the kernel's random numbers and the fates of messages follow `seed`. Their
-/// magnitudes and the victims of faults stay. Until then the run is that of the plan without this entry.
+/// A reseeding of a run. From `at` on, `seed` determines the scheduling noise, the kernel's random numbers and the loss and delay of
+/// messages. Their magnitudes and the victims of faults do not change. Before `at`, the run is identical to one without this entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Noise {
     pub at: Nanos,
     pub seed: u64,
-    /// Set if the run skips a part of its plan from then on.
+    /// If set, which of its remaining operations and faults the run still executes from `at` on.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub keep: Option<Keep>,
 }
@@ -33,7 +33,7 @@ pub struct Noise {
 #[serde(rename_all = "kebab-case")]
 pub enum Keep {
     All,
-    /// The operations, but no further fault.
+    /// The run executes its remaining operations, but injects no further fault.
     Operations,
     Nothing,
 }

@@ -1,18 +1,18 @@
-//! The kinds of plans. A stored plan has no field for its kind, so it follows from the steps.
+//! The kinds of plans. A stored plan has no field for its kind, which is derived from its script.
 
 use super::Plan;
 use super::script::{Act, ScriptStep};
 
-/// In the order in which a reader of a counterexample prefers them.
+/// How a plan specifies its faults. The variants are ordered from the easiest to the hardest to read as a counterexample.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum PlanKind {
-    /// Steps that chaos has derived from a failure. A workload could have each of them.
+    /// A script that chaos has derived from a failure. It has only steps that a user could write in a workload.
     Derived,
     /// Operations and faults at fixed times.
     Timetable,
-    /// The `steps` of a workload.
+    /// A script that the user wrote, in the workload's `steps`.
     Written,
-    /// The scripts of the search.
+    /// A script that the search generated, with steps that only chaos uses.
     Generated,
 }
 

@@ -1,4 +1,4 @@
-//! Where a plan comes from that is not that of a seed.
+//! The origin of a plan that the search generated, instead of sampling it from a seed.
 
 use super::Plan;
 use serde::{Deserialize, Serialize};
@@ -7,11 +7,11 @@ use std::fmt;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Lineage {
-    /// The seed whose place it takes in its campaign.
+    /// The run's id: the seed whose place this plan takes in its campaign.
     pub id: u64,
-    /// The name of the strategy that proposed it.
+    /// The name of the search strategy that proposed the plan.
     pub strategy: String,
-    /// The id of the run that it repeats at first.
+    /// The id of the parent run, whose beginning this plan repeats.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub parent: Option<u64>,
 }
@@ -36,7 +36,7 @@ impl Plan {
         self.id.lineage.as_ref().map_or(format!("seed {}", self.id.seed), Lineage::to_string)
     }
 
-    /// What identifies its run in a campaign. A child has the seed of its parent.
+    /// The id of the plan's run in a campaign. The seed is not unique, because a child run has the seed of its parent.
     pub fn run_id(&self) -> u64 {
         self.id.lineage.as_ref().map_or(self.id.seed, |lineage| lineage.id)
     }

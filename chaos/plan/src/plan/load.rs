@@ -14,26 +14,26 @@ pub struct Load {
     pub max_value_size: u32,
     /// The test commands that the operations name, if the target has no client API.
     pub template: Option<Template>,
-    /// The [flaw](crate::facts::notes::flaw) of the test whose failure is reported, if several tests fail.
+    /// If several tests fail, the [flaw](crate::facts::notes::flaw) that identifies the one whose failure is reported.
     pub focus: Option<String>,
     /// The keys that are read at the end of the run.
     pub final_reads: Vec<Value>,
-    /// If chaos has added keys to `final_reads`, the number of the workload's own keys, which come first. The cluster has
-    /// recovered when those are read, and each further read gets the time to recover anew.
+    /// If chaos has added keys to `final_reads`, the number of the workload's own keys, which come first. The
+    /// cluster counts as recovered once those are read, and each further read gets a fresh deadline.
     pub timed_keys: Option<usize>,
     pub read_nodes: ReadNodes,
     /// The name of the operation that reads a key, and so shows that the cluster serves.
     pub read: String,
     /// The name of the operation that writes a value in the drill, if the API has one.
     pub write: Option<String>,
-    /// The names of the operations that the model does not know.
+    /// The names of the operations that the consistency model does not cover.
     pub unmodelled: Vec<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ClientPlan {
-    /// Each operation starts at its time, or else when the previous one has completed.
+    /// The client's operations. Each starts at its planned time, or later if the previous one has not completed.
     pub operations: Vec<PlannedOperation>,
 }
 
@@ -50,11 +50,11 @@ pub struct ClientPolicy {
 /// The nodes at which the final reads are made.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ReadNodes {
-    /// Any node may serve them.
+    /// Each key is read once, at any node.
     Any,
-    /// Any node, and then each one. A node may rightly refuse its read.
+    /// Each key is read at any node, and then at every node. A node may legitimately refuse its own read.
     AnyThenEach,
-    /// Each node must serve them, because it responds with its own state.
+    /// Each key is read at every node, because each node responds from its local state.
     Each,
 }
 
@@ -73,7 +73,7 @@ impl Plan {
         self.load.read_nodes == ReadNodes::AnyThenEach
     }
 
-    /// Whether its final reads are read-only transactions.
+    /// Whether the final reads are read-only transactions.
     pub fn reads_in_transactions(&self) -> bool {
         chaos_node::is_transaction(&self.load.read)
     }
@@ -122,15 +122,15 @@ impl Plan {
             [..self.load.final_reads.len().min(self.load.timed_keys.unwrap_or(usize::MAX))]
     }
 
-    /// The operations that must succeed after a node has died in the drill. The write needs a majority, and
-    /// the next reads show whether it was lost.
+    /// The operations that must succeed after the drill has killed a node: the final reads, and a write. The
+    /// write needs a majority, and the reads after the next kill show whether it was lost.
     pub fn after_death(&self, death: usize) -> Vec<PlannedOperation> {
         let mut operations = self.last_reads();
         if let (Some(write), Some(key)) = (&self.load.write, self.load.final_reads.first()) {
-            // Transactions must not read what no transaction wrote.
+            // With transactions, write to a key that none of them reads: they must not see a value that no transaction wrote.
             let unused = Value::from(chaos_node::behaviour::Probe::KEY);
             let key = if self.reads_in_transactions() { &unused } else { key };
-            // No client writes so high a number.
+            // The value is unique, because clients only write smaller numbers.
             let value = Value::Text((10_000_000 + death).to_string());
             let op = Op { f: write.clone(), key: key.clone(), value };
             operations.push(PlannedOperation { op, ..self.read_of(key) });

@@ -84,20 +84,20 @@ pub struct Plan {
     pub exact: ExactPlan,
 }
 
-/// Where a plan comes from.
+/// The identity of a plan: its workload, its seed and what generated it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PlanId {
     /// The name of its workload.
     pub workload: String,
     /// The seed from which the plan was sampled. The network and the nodes use it during the run, too.
     pub seed: u64,
-    /// None if the workload and the seed alone determine the plan.
+    /// How the search derived the plan. None if the workload and the seed alone determine it.
     pub lineage: Option<Lineage>,
     pub rules: Rules,
 }
 
 impl Plan {
-    /// The plan after a change, for use within an expression.
+    /// Applies `change` and returns the plan, for use within an expression.
     #[must_use]
     pub fn edited(mut self, change: impl FnOnce(&mut Plan)) -> Plan {
         change(&mut self);
@@ -129,7 +129,7 @@ impl Plan {
         self.edited(|plan| plan.oracle.checks = checks)
     }
 
-    /// The number of nodes that clients talk to. They are the first ones.
+    /// The number of nodes that clients talk to. These nodes have the lowest numbers.
     pub fn serving(&self) -> u16 {
         self.target.serving(self.nodes)
     }

@@ -23,9 +23,9 @@ pub struct Oracle {
     /// How long a lock is held without a renewal, if it expires.
     pub lease: Option<Nanos>,
     pub allowed_loss: Option<AllowedLoss>,
-    /// The limit of the property `stability`.
+    /// The maximum number of leader changes per minute that the property `stability` allows.
     pub leader_changes: Option<u32>,
-    /// The limit of the property `efficiency`.
+    /// The maximum number of messages per operation that the property `efficiency` allows.
     pub messages_per_operation: Option<u32>,
     pub logged_crashes: LoggedCrashes,
     pub invariants: Vec<Invariant>,
@@ -41,7 +41,7 @@ impl Plan {
         (loss == Ppm(0) && delay + jitter <= time / 20).then_some(time)
     }
 
-    /// The limits and keys that a property gets instead of the whole plan.
+    /// The limits and keys that a property check receives. Checks do not see the whole plan.
     pub fn terms(&self) -> Terms<'_> {
         Terms {
             leader_changes: self.oracle.leader_changes,

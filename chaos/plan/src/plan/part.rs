@@ -1,9 +1,9 @@
-//! A plan in parts, for a run whose past must not depend on its future.
+//! Splits a plan into parts that a run receives over time, so that its execution so far cannot depend on the rest of the plan.
 //!
-//! The head has what a run needs from the start. Operations, faults and the end follow shortly before their times. So
-//! two plans that differ only from some time on have the same head, and the same parts until then. Even how long a
-//! fault lasts comes at its end, because shortening a plan shortens the faults under way. Steps have no times, so the
-//! run asks for the next ones when it needs them.
+//! The *head* has what a run needs from the start. Operations, faults and the ending follow shortly before
+//! they are due. So two plans that differ only from some time on have the same head, and the same parts until
+//! then. Even a fault's duration arrives only when the fault ends, because shortening a plan shortens the
+//! active faults. The steps of a script have no times, so the run asks for the next ones when it needs them.
 
 use super::rounds::MIN_REPETITIONS;
 use super::script::{Act, ScriptStep};
@@ -13,10 +13,10 @@ use chaos_node::{Nanos, NodeId};
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
 
-/// The `duration` of a head, and what a fault of a part `lasts`.
+/// Stands for a duration that is not known yet: the `duration` of a head, and `lasts` of a fault in a part.
 pub const OPEN_ENDED: Nanos = Nanos::MAX;
 
-/// What a plan has for one interval of time.
+/// The operations and faults of a plan that fall into one interval of time.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Part {
@@ -25,7 +25,7 @@ pub struct Part {
     pub faults: Vec<PlannedFault>,
     /// How long faults of this or an earlier part last, by their index in the plan.
     pub lengths: Vec<(usize, Nanos)>,
-    /// Set in the last part.
+    /// The ending of the plan. Only the last part has it.
     pub ending: Option<LastPart>,
 }
 
@@ -37,7 +37,7 @@ pub struct LastPart {
     pub tour: Vec<Vec<NodeId>>,
 }
 
-/// What is left of a plan, each item with the time at which a run needs it.
+/// The items of a plan that a run has not received yet, each with the time at which the run needs it.
 #[derive(Debug, Default)]
 pub struct Parts {
     operations: VecDeque<(Nanos, (usize, PlannedOperation))>,
@@ -48,11 +48,11 @@ pub struct Parts {
     pub steps: Vec<Vec<ScriptStep>>,
 }
 
-/// A group has this fraction of the steps before it, so that a long script has few.
+/// A group of steps is about `1 / STEP_FRACTION` as long as all steps before it, so that a long script has few groups.
 const STEP_FRACTION: usize = 64;
 
 impl Plan {
-    /// Its head and the rest. Neither has its noise or its machine. Of a script, only generated steps leave the head.
+    /// Splits the plan into its head and the rest. Both omit `noise` and `machine`. A script that the user wrote stays whole in the head.
     pub fn split(&self) -> (Plan, Parts) {
         use std::mem::{replace, take};
         let mut head = self.clone().with_lineage(None);
@@ -85,7 +85,7 @@ impl Plan {
         (head, Parts { operations, faults, lengths, ending, steps: Vec::new() })
     }
 
-    /// The first group is for the head. A `watch` is in one group with the fault that it aims.
+    /// Splits the script into groups, the first of which goes into the head. A `watch` stays in one group with the fault that it triggers.
     fn groups_of_steps(&self) -> Vec<Vec<ScriptStep>> {
         let (mut groups, mut group) = (Vec::new(), Vec::new());
         let (mut length, mut is_watching) = (self.steps_in_head(), false);
@@ -104,7 +104,7 @@ impl Plan {
         groups
     }
 
-    /// The head must show whether the script is a loop, and have the steps for which a cluster prepares.
+    /// The number of steps in the head: enough to show whether the script is a loop, and all for which the cluster must be prepared.
     fn steps_in_head(&self) -> usize {
         let needs_preparation = |step: &ScriptStep| match &step.act {
             Act::Inject { fault, .. } => fault.affects_syncs(),
@@ -124,7 +124,7 @@ impl Plan {
     }
 }
 
-/// An edited plan may list an item after a later one. That one then comes early, so that the list keeps its order.
+/// Makes the times ascending without reordering the items, which an edited plan may list out of order. Times only move earlier.
 fn in_order<T>(mut items: Vec<(Nanos, T)>) -> Vec<(Nanos, T)> {
     for index in (1..items.len()).rev() {
         items[index - 1].0 = items[index - 1].0.min(items[index].0);
@@ -133,7 +133,7 @@ fn in_order<T>(mut items: Vec<(Nanos, T)>) -> Vec<(Nanos, T)> {
 }
 
 impl Parts {
-    /// Removes what a run needs before this time.
+    /// Removes and returns the items that a run needs before this time.
     pub fn before(&mut self, time: Nanos) -> Part {
         fn due<T>(items: &mut VecDeque<(Nanos, T)>, is_due: impl Fn(Nanos) -> bool) -> Vec<T> {
             let count = items.partition_point(|(at, _)| is_due(*at));

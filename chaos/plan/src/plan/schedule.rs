@@ -22,7 +22,7 @@ pub struct Schedule {
     pub ignores_roles: bool,
     pub wait: Wait,
     pub ending: Ending,
-    /// What a drill does to its victims instead of killing them. It is no part of the ending, because a step can start a drill too.
+    /// What a drill does to its victims instead of killing them. This is not part of `ending`, because a script can start a drill too.
     pub silence: Option<Silence>,
 }
 
@@ -31,11 +31,11 @@ pub struct Schedule {
 pub struct Start {
     /// How long containers run without faults before their baseline is recorded, so that slow jobs can finish.
     pub observe: Nanos,
-    /// Whether the boot only reads, so that a fault can precede the first write.
+    /// Whether chaos writes nothing during the boot, so that a fault can precede the first write.
     pub is_empty: bool,
     /// Whether the nodes boot with the version that `upgrade` names, as in the control of a failed upgrade.
     pub is_upgraded: bool,
-    /// Whether the faults begin before the baseline's writes are older than `may_lose`. Another run then waits that long.
+    /// Whether the faults begin without waiting until the baseline's writes are older than `may_lose`. Another run does that wait.
     pub stays_recent: bool,
 }
 
@@ -45,7 +45,7 @@ pub enum Faults {
     None,
     /// Faults at fixed times, in order of time.
     Timetable(Vec<PlannedFault>),
-    /// Steps, each of which begins when the previous one is done.
+    /// A script of steps, each of which begins when the previous one is done.
     Script(Vec<ScriptStep>),
 }
 
@@ -81,22 +81,22 @@ pub enum Moment {
     /// The fault is injected at once.
     #[default]
     Anytime,
-    /// The fault follows the time `reflex` after a node has become a candidate.
+    /// The fault is injected `reflex` after a node has become a candidate.
     Election { reflex: Nanos },
-    /// The fault follows the time `reflex` after a node has become leader.
+    /// The fault is injected `reflex` after a node has become leader.
     Leadership { reflex: Nanos },
-    /// The fault follows the time `reflex` after a node has reported the event of this name.
+    /// The fault is injected `reflex` after a node has reported the event with this name.
     Event { name: String, reflex: Nanos },
-    /// The fault follows the time `reflex` after an event of a kind that nodes have reported before. Each kind is equally
-    /// likely, so that rare events are hit as often as frequent ones.
+    /// The fault is injected `reflex` after an event of a random kind that nodes have reported before. Each
+    /// kind is equally likely, so that rare events are hit as often as frequent ones.
     AnyEvent { reflex: Nanos },
-    /// The fault is injected while a thread of this node is held at the next such point. Only exact runs have points.
+    /// The fault is injected while a thread of this node is suspended at its next matching I/O point. Only exact runs support this.
     Point { node: NodeId, point: IoPoint },
     /// The fault is injected during the boot. Its time counts from when all nodes listen on a port.
     Startup,
 }
 
-/// The ways in which a node can be absent other than by a plain kill.
+/// The ways in which a drill can take a node away other than by a plain kill: pause it, isolate it, or also remove its host name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Silence {
@@ -106,7 +106,7 @@ pub enum Silence {
 }
 
 impl Silence {
-    /// None if this kind of fault does not silence its victims.
+    /// The variant for the fault kind with this name, or None if that kind does not silence its victims.
     pub fn of(kind: &str) -> Option<Silence> {
         let all = [
             (pause::KIND.name, Silence::Pause),
@@ -127,7 +127,8 @@ impl Silence {
     }
 }
 
-/// Each list is empty unless the schedule has that variant. Setting a list replaces the other variant, unless the list is empty.
+/// Accessors for the variants of `Faults` and `Ending`. A getter returns an empty list unless the schedule
+/// has that variant. A setter replaces the other variant, unless its list is empty.
 impl Plan {
     pub fn faults(&self) -> &[PlannedFault] {
         if let Faults::Timetable(items) = &self.schedule.faults { items } else { &[] }
@@ -209,7 +210,7 @@ impl Plan {
         self.set_faults(self.faults().iter().filter(|fault| keeps(fault)).cloned().collect());
     }
 
-    /// Removes the faults of the timetable that begin at this time or later, and lets the others end by then.
+    /// Removes the scheduled faults that begin at `end` or later, and shortens the others so that they end by then.
     pub fn end_faults_at(&mut self, end: Nanos) {
         self.retain_faults(|fault| fault.at < end);
         for fault in self.faults_mut() {
@@ -221,7 +222,7 @@ impl Plan {
         self.faults().iter().any(|fault| fault.when == Moment::Startup)
     }
 
-    /// The random seeds of its timetable's faults, in order.
+    /// The random seeds of the plan's scheduled faults, in order.
     pub fn draws(&self) -> impl Iterator<Item = u64> {
         self.faults().iter().map(|fault| fault.draw)
     }

@@ -5,14 +5,14 @@ use chaos_node::Nanos;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// The amounts that the reader of a counterexample has to understand.
+/// The size of a plan: how many operations, faults, nodes and so on a reader of the counterexample has to follow.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Size {
-    /// The operations of clients and of the script, without the final reads.
+    /// The number of operations of clients and of the script, without the final reads.
     pub operations: usize,
-    /// The faults, the deaths of the drill and the turns of the tour.
+    /// The number of faults, including each victim of the drill and each majority of the tour.
     pub faults: usize,
-    /// The steps of the script.
+    /// The number of steps of the script.
     #[serde(default, skip_serializing_if = "no_steps")]
     pub steps: usize,
     pub nodes: u16,
@@ -31,12 +31,12 @@ impl Size {
         self.operations <= 10 && self.faults <= 3
     }
 
-    /// A loop counts once, and its `repeat` is a step. A burst is one step with many operations.
+    /// Measures a plan. The body of a loop counts once, and its `repeat` as one step. A burst is one step with many operations.
     pub fn of(plan: &Plan) -> Size {
         let parts = plan.folded_round();
         let is_loop = parts.iter().map(|part| part.len()).sum::<usize>() < plan.script().len();
         let plan = if is_loop { &plan.clone().with_script(parts.concat()) } else { plan };
-        // An idle client may have to stay, because the others' random choices depend on their numbers.
+        // Idle clients are not counted: shrinking may have to keep them, because the others' random choices depend on their numbers.
         let busy = plan.load.clients.iter().filter(|client| !client.operations.is_empty()).count();
         let has_steps = !plan.script().is_empty();
         Size {
@@ -56,7 +56,7 @@ impl fmt::Display for Size {
         let s = |number: usize| if number == 1 { "" } else { "s" };
         let (events, kind) = if *steps > 0 { (*steps, "step") } else { (*faults, "fault") };
         let plural = s(usize::from(*nodes));
-        // The baseline and the final reads are not counted, so there may be operations all the same.
+        // Do not print "0 operations": the run still has those of the baseline and the final reads, which are not counted.
         if (*operations, *clients) == (0, 0) {
             return write!(f, "{events} {kind}{} and {nodes} node{plural}", s(events));
         }

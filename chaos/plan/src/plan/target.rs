@@ -60,17 +60,17 @@ impl ServerPlan {
 }
 
 impl TargetPlan {
-    /// Whether its nodes run different programs.
+    /// Whether the target's nodes run different programs.
     pub fn has_roles(&self) -> bool {
         self.server().is_some_and(|server| server.roles.len() > 1)
     }
 
-    /// Whether it has `test` or `tests`, so that all of its plans have the same template.
+    /// Whether the target has the key `test` or `tests`, so that all of its plans run the same test commands.
     pub fn has_test_command(&self) -> bool {
         self.server().is_some_and(|it| it.test.is_some() || it.tests.is_some())
     }
 
-    /// The option in which a plan stores the workload's key of this name.
+    /// The name of the target option that stores the workload's key `test_results`.
     pub const TEST_RESULTS: &str = "test_results";
 
     /// The path or glob of the JUnit XML that its test command or suite writes.
@@ -108,7 +108,7 @@ impl TargetPlan {
         matches!(self.kind(), TargetKind::Containers(_))
     }
 
-    /// Whether it runs programs that the user has named.
+    /// Whether the target runs the user's own programs, and not a system that chaos knows by name.
     pub fn has_user_files(&self) -> bool {
         self.kind() != TargetKind::Known
     }
@@ -118,7 +118,7 @@ impl TargetPlan {
         self.server().is_some_and(ServerPlan::is_self_contained)
     }
 
-    /// Whether it is tested without clients.
+    /// Whether the target has no client API, so that chaos sends it no operations.
     pub fn is_clientless(&self) -> bool {
         self.server().is_some_and(|server| server.client.is_none())
     }
@@ -132,7 +132,7 @@ impl TargetPlan {
         self.server().is_some_and(|server| matches!(server.client, ClientRules::Program(_)))
     }
 
-    /// Whether its commands get all addresses, and choose a node themselves.
+    /// Whether the client's commands get all addresses and choose a node themselves, so that chaos cannot know which node served.
     pub fn hides_serving_node(&self) -> bool {
         let Some(rules) = self.server().and_then(|server| server.http()) else {
             return false;
@@ -148,24 +148,24 @@ impl TargetPlan {
         self.server().is_some_and(|server| server.own_operations.names.contains(f))
     }
 
-    /// Whether a poll may move its consumer on although chaos gets no response. For Maelstrom, chaos keeps the position.
+    /// Whether a Kafka-style poll may advance its consumer's offset even if chaos gets no response. For Maelstrom, chaos keeps the offset.
     pub fn keeps_poll_position(&self) -> bool {
         self.server().is_some_and(|server| {
             server.api == KAFKA.name && server.client != ClientRules::Maelstrom
         })
     }
 
-    /// Whether the release of a lock needs something from the response that has granted it.
+    /// Whether releasing a lock needs a handle, such as a lease id, from the response that granted it.
     pub fn releases_by_id(&self) -> bool {
         self.server().and_then(ServerPlan::http).is_some_and(|rules| needs_handle(rules, RELEASE))
     }
 
-    /// Whether it is one test command, without a cluster.
+    /// Whether the target is one test command, without a cluster.
     pub fn is_test(&self) -> bool {
         matches!(self.kind(), TargetKind::Test(_))
     }
 
-    /// Whether the same programs run its nodes. Settings and mutants do not matter.
+    /// Whether both targets run the same programs on their nodes. Settings and mutants do not matter.
     pub fn runs_like(&self, other: &TargetPlan) -> bool {
         self.name == other.name && self.system == other.system
     }
@@ -191,8 +191,8 @@ impl TargetPlan {
         Vocabulary::of(&self.name, &self.options)
     }
 
-    /// The names that a workload may use, which include those of roles. A role such as `leader` does not hide the
-    /// usual meaning of that word.
+    /// The names by which a workload may refer to nodes, including role names. Outside Compose, a role whose name is a node
+    /// selector, such as `leader`, is left out, so that the selector keeps its meaning.
     pub fn aliases(&self) -> Names {
         let name = |node| {
             let (server, node) = (self.server()?, NodeId(node));

@@ -1,6 +1,6 @@
-//! Turns generated steps into the timetable that one of their executions followed.
+//! Converts a generated script into a fixed schedule of operations and faults, with the times of one of its executions.
 //!
-//! Shrinking can move and remove single operations of a timetable, and a control needs the load without the faults.
+//! Shrinking can move and remove single operations of a fixed schedule, and a control run needs the load without the faults.
 
 use super::script::Act;
 use super::{Ending, Moment, Plan, PlannedFault, PlannedOperation};
@@ -12,7 +12,7 @@ use chaos_node::{Nanos, Value};
 use chaos_property::{Execution, Timeline};
 
 impl Plan {
-    /// The operations and faults of this execution, each at its time and its node. A plan without such steps stays.
+    /// A plan with the operations and faults of this execution, at their times and nodes. A plan without generated steps is unchanged.
     #[must_use]
     pub fn as_executed(&self, execution: &Execution) -> Plan {
         let mut plan = self.clone();
@@ -68,14 +68,14 @@ impl Plan {
         for operation in Timeline::of(execution).operations {
             let call = operation.call;
             let Some(client) = plan.load.clients.get_mut(call.process as usize) else { continue };
-            // Follow-up operations are in no plan.
+            // Match each call in the history to a planned operation. Follow-ups such as `ack` match none, and are skipped.
             let is_it = |index: &usize| {
                 let op = &all[*index].op;
                 Api::is_recorded_as(&op.f, &call.f)
                     && to_checker(&op.key) == operation.key()
                     && (op.value == Value::Nil || to_checker(&op.value) == call.value)
             };
-            // Operations start in the order of the script. Only a value identifies one.
+            // Operations start in the script's order, so search from the last match. Only one with a value is unique enough to move `last`.
             let Some(index) = (last..all.len()).chain(0..last).find(is_it) else { continue };
             let planned = all[index];
             if planned.op.value != Value::Nil {

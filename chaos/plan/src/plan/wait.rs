@@ -4,24 +4,24 @@ use super::Plan;
 use chaos_node::Nanos;
 use serde::{Deserialize, Serialize};
 
-/// The default waits for the oracle's `recovery`, and no longer.
+/// How long a run waits for recovery. By default it waits for the oracle's `recovery`, and no longer.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Wait {
-    /// How long the health checks of containers allow a start to take. It extends `recovery`.
+    /// The startup time that the containers' health checks allow. It replaces `recovery` if it is longer.
     pub startup: Nanos,
-    /// None if the run ends when `recovery` is over.
+    /// How long the run keeps waiting after `recovery` has passed. None if it ends then.
     pub overtime: Option<Overtime>,
-    /// The original limit of the overtime, if the search has shortened it because another run has waited in vain. A short wait
-    /// never shows a new violation.
+    /// The original limit of the overtime, if the search has shortened it because another run waited that
+    /// long without recovering. A shortened wait never reports a new violation.
     pub whole_limit: Option<Nanos>,
-    /// Whether a run stops waiting once it has a violation that no wait can repair. That is false if the workload accepts
-    /// findings, because an accepted one must not hide a second failure.
+    /// Whether a run stops waiting once it has a violation that waiting cannot undo. False if the workload
+    /// accepts known findings, because an accepted one must not hide a second failure.
     pub ends_at_violation: bool,
-    /// Whether `settle` is only a default. It then says when the final reads begin, and is no deadline.
+    /// Whether the final reads repeat until replicas converge. `settle` is then a default that says when they begin, and no deadline.
     pub awaits_convergence: bool,
     /// Whether a long wait continues without advancing the date, as in the control of a failure that followed such a jump.
     pub keeps_date: bool,
-    /// Whether a control without faults has kept its data when the date advanced, so that expiry explains no loss.
+    /// Whether a control run without faults kept its data when the date advanced, so that expiry cannot explain lost data.
     pub survives_date_jump: bool,
 }
 
@@ -31,12 +31,12 @@ pub struct Wait {
 pub struct Overtime {
     /// The least time after the last fault for which a run waits.
     pub limit: Nanos,
-    /// Whether the user has stated `recovery`. Then only the drain waits on, to distinguish late work from lost work.
+    /// Whether the user has stated `recovery`. Then only the final drain keeps waiting, to distinguish late work from lost work.
     pub has_deadline: bool,
 }
 
 impl Overtime {
-    /// The backoff of gRPC and of TCP grows to two minutes, and five are a common length of leases and pool timeouts.
+    /// The default limit. The backoff of gRPC and of TCP grows to two minutes, and leases and pool timeouts often last five minutes.
     pub const LIMIT: Nanos = Nanos::from_secs(360);
 }
 
@@ -61,7 +61,7 @@ impl Wait {
         Some(Overtime { limit: self.whole_limit.unwrap_or(overtime.limit), ..overtime })
     }
 
-    /// The wait of a saved failure that is run again, given the wait of its present workload.
+    /// The wait for rerunning a saved failure. `present` is the wait that its workload specifies now.
     #[must_use]
     pub fn updated(self, present: Wait) -> Wait {
         Wait {

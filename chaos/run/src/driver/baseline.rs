@@ -1,8 +1,8 @@
-//! The reader's work before the faults, and its repetition after the final reads.
+//! The baseline: what the reader tries before the faults, and again after the final reads.
 //!
-//! The reader first reads the initial state of each key, and then [surveys](super::survey) the nodes. A survey is in
-//! the history if reads follow that could see its writes. So the one after the faults is left out unless a drill or a
-//! drain follows, and the final reads stay the last operations. [Bursts](super::bursts) follow each survey.
+//! The reader first reads the initial value of each key, and then [surveys](super::survey) which operations work at which node. A survey is
+//! recorded in the history only if later reads could see its writes. So the survey after the faults is omitted unless a drill or a drain
+//! follows, and the final reads stay the last operations. [Bursts](super::bursts) of concurrent reads follow each survey.
 
 use super::bursts::Bursts;
 use super::survey::Survey;
@@ -22,12 +22,12 @@ impl Driver<'_> {
         self.read_initial_state(0);
     }
 
-    /// Whether it waits for its start.
+    /// Whether the driver has nothing to do until the plan is started.
     pub fn is_idle(&self) -> bool {
         self.phase == Phase::Booted
     }
 
-    /// Reads the key with this index, or else begins the survey.
+    /// Reads the initial value of the key with this index. After the last key, begins the survey.
     pub(super) fn read_initial_state(&mut self, key: usize) {
         if let Some(name) = self.plan.baseline.keys.get(key) {
             self.phase =
@@ -39,7 +39,7 @@ impl Driver<'_> {
         self.continue_baseline(true);
     }
 
-    /// Repeats the survey. A node that the last fault restarted gets the time of a boot on top.
+    /// Repeats the survey after the faults. The deadline includes the time of a boot, because the last fault may have restarted a node.
     pub(super) fn compare(&mut self) {
         let boot = self.ready().saturating_sub(self.plan.schedule.start.observe);
         self.phase = Phase::Comparison;
@@ -50,17 +50,17 @@ impl Driver<'_> {
         self.continue_baseline(true);
     }
 
-    /// Whether the present operation is a trial of a survey.
+    /// Whether the reader is surveying the nodes, before or after the faults.
     pub(super) fn is_surveying(&self) -> bool {
         matches!(self.phase, Phase::Baseline | Phase::Comparison)
     }
 
-    /// Whether a client does such a trial itself, and not one of its follow-ups.
+    /// Whether the client's current request is a surveyed operation itself, and not a follow-up such as `ack` or `release`.
     pub(super) fn is_trial(&self, client: usize) -> bool {
         self.is_surveying() && self.clients[client].succeeded.is_none()
     }
 
-    /// Whether the reader, and no other client, does the work of this file.
+    /// Whether the reader is reading the initial values or surveying the nodes. No other client works then.
     pub(super) fn is_in_baseline(&self) -> bool {
         self.is_surveying() || matches!(self.phase, Phase::InitialState { .. })
     }
@@ -68,7 +68,7 @@ impl Driver<'_> {
     /// Whether operations enter the history now.
     pub(super) fn is_recording(&self) -> bool {
         match self.phase {
-            // With a probe, the initial state is recorded as writes instead.
+            // If the API has a probe write, `surveyed` records the initial values as such writes, so these reads are omitted.
             Phase::InitialState { .. } => Api::of(&self.profile).probe.is_none(),
             Phase::Comparison => self.nemesis.has_drill() || self.drains(),
             Phase::Recovery { .. } => self.phases.ready.is_some(),
@@ -76,7 +76,7 @@ impl Driver<'_> {
         }
     }
 
-    /// Takes the result of the reader's operation, without its follow-ups.
+    /// Handles the result of an initial read or a surveyed operation. Follow-up operations do not come here.
     pub(super) fn surveyed(&mut self, op: &Op, done: &Completion) {
         if let Some(survey) = &mut self.survey {
             return survey.record(op, done, self.status);
@@ -130,11 +130,11 @@ impl Driver<'_> {
             };
         } else if let Some(bursts) = &mut self.bursts {
             bursts.repeat(self.now, &readable);
-            // The survey may have used up the time.
+            // The survey may have used up the stage's time, so the bursts get a full recovery time of their own.
             self.wait.usual = self.wait.usual.max(self.now + self.plan.time_to_recover());
         }
         if self.bursts.is_some() {
-            // A server may serve one connection at a time.
+            // Close the reader's connection, which would block the bursts at a server that serves one connection at a time.
             self.commands.push_back(Command::Disconnect { client: self.reader() });
         }
         self.continue_bursts();
@@ -146,7 +146,7 @@ impl Driver<'_> {
         }
     }
 
-    /// Sends the next burst once the last one is over, or ends the phase.
+    /// Sends the next burst of concurrent reads once the previous one has completed, or ends the phase.
     pub(super) fn continue_bursts(&mut self) {
         if let Some(requests) = self.bursts.as_mut().and_then(|bursts| bursts.next(self.now)) {
             return self.commands.extend(requests);
@@ -188,7 +188,7 @@ impl Driver<'_> {
         self.phase = Phase::Booted;
     }
 
-    /// A survey that is still there has failed. The verdict is then certain, so later stages get no overtime.
+    /// Ends the comparison with the baseline. If `survey` is still set it has failed, so the verdict is final and overtime ends.
     fn end_comparison(&mut self) {
         if self.survey.take().is_some() {
             self.end_overtime();

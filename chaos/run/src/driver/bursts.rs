@@ -1,10 +1,10 @@
 //! How many concurrent requests a node serves: before the faults, and again after them.
 //!
-//! A pool that has shrunk still serves one client. A *burst* sends a node several reads at once, and works if all succeed.
-//! Their number is its *width*, and a *pass* has a burst for each node. Before the faults the width doubles for as long as
-//! passes work. After them, a burst of that width must work once at as many nodes.
+//! A connection pool that has leaked connections still serves a single client. A *burst* sends a node several reads at once, and
+//! works if all succeed. Their number is its *width*, and a *pass* sends one burst to each node. Before the faults the width
+//! doubles for as long as passes work. After the faults, a burst of that width must work once at the same number of nodes.
 //!
-//! Reads do not conflict, and need not be in the history. Their clients follow all others, so they change no number.
+//! These reads are not recorded in the history. Their clients are numbered after all others, so no other client's number changes.
 
 use super::Command;
 use super::survey::declared_refusal;
@@ -15,13 +15,13 @@ use chaos_plan::facts::probe::{Probe, Sample, Samples};
 use chaos_plan::plan::{Plan, PlannedOperation, Timeouts};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-/// No other session has so high a number.
+/// The first session id of a burst's clients, far above all other session ids.
 const FIRST_SESSION: u64 = 1_000_000_000;
-/// A burst that takes longer is not doubled.
+/// The width stops doubling once a burst takes longer than this.
 const SLOW: Nanos = Nanos::from_millis(150);
-/// The passes that must work in a row at the final width. A server that has failed one may do so by chance, and needs twice as many.
+/// The number of passes that must work in a row at the final width. It doubles after a failed pass, since success may then be chance.
 const CONFIRMATIONS: u32 = 2;
-/// Conflict, Locked and Too Many Requests.
+/// The HTTP statuses with which a server deliberately limits concurrency: Conflict, Locked and Too Many Requests.
 const DELIBERATE_STATUSES: [u16; 3] = [409, 423, 429];
 
 pub(super) struct Bursts<'a> {
@@ -30,35 +30,35 @@ pub(super) struct Bursts<'a> {
     timeout: Nanos,
     first_client: usize,
     sessions: Vec<Session>,
-    /// The nodes of the baseline.
+    /// The nodes that served reads in the baseline.
     nodes: BTreeSet<NodeId>,
     width: u8,
-    /// Whether the width was reduced.
+    /// Whether a burst has failed before the faults, so that the width was halved.
     is_limited: bool,
     /// The nodes that the present pass has yet to try.
     queue: VecDeque<NodeId>,
     /// The number of passes that were begun with this width.
     passes: u32,
     pass_began: Nanos,
-    /// The longest time of a burst that has worked.
+    /// The duration of the slowest successful burst.
     slowest: Option<Nanos>,
     burst: Option<Burst>,
-    /// After the faults, the last result of each node.
+    /// The last result of each node after the faults. None before the faults.
     after: Option<BTreeMap<NodeId, Sample>>,
 }
 
 struct Burst {
     node: NodeId,
     began: Nanos,
-    /// The clients that are not done.
+    /// The clients whose reads have not completed.
     pending: BTreeSet<usize>,
-    /// The clients whose response matched `refused`, which for a read looks like a redirect to no node.
+    /// The clients whose response matched the workload's `refused` rule. For a read, that arrives as a redirect to no node.
     declined: BTreeSet<usize>,
     errors: Vec<String>,
 }
 
 impl<'a> Bursts<'a> {
-    /// None if the plan has no concurrent reads.
+    /// Returns None if the plan's baseline has no concurrent reads.
     pub(super) fn new(
         plan: &'a Plan,
         profile: &Profile,
@@ -67,7 +67,7 @@ impl<'a> Bursts<'a> {
     ) -> Option<Bursts<'a>> {
         let most = plan.baseline.concurrency?;
         let key = match plan.load.final_reads.first()? {
-            // Its data does not grow. Slower reads would overlap more, and could meet a limit that was always there.
+            // Read the probe key, whose data does not grow. Slower reads would overlap more, and could hit a limit that no fault caused.
             Value::Text(_) if Api::of(profile).probe.is_some() => &behaviour::Probe::KEY.into(),
             key => key,
         };
@@ -89,7 +89,7 @@ impl<'a> Bursts<'a> {
         })
     }
 
-    /// The requests of the next burst, or none while one is under way. None if no burst follows.
+    /// The requests of the next burst. The list is empty while a burst is running, and None means that no burst follows.
     pub(super) fn next(&mut self, now: Nanos) -> Option<Vec<Command>> {
         match &self.burst {
             Some(burst) if !burst.pending.is_empty() => Some(Vec::new()),
@@ -98,7 +98,7 @@ impl<'a> Bursts<'a> {
         }
     }
 
-    /// Before the faults, the bursts continue until their width is known.
+    /// Sends the next burst before the faults. Returns None once the largest width that works is known.
     fn measure(&mut self, now: Nanos) -> Option<Vec<Command>> {
         match self.burst.take() {
             Some(burst) if burst.errors.is_empty() => {
@@ -121,7 +121,7 @@ impl<'a> Bursts<'a> {
             self.queue.extend(&self.nodes);
             self.passes += 1;
         }
-        // A short listen queue drops connections, and their retransmission would cost each run a second.
+        // Keep the timeout short: a full listen queue drops connections, and waiting for the retransmission would cost each run a second.
         self.send(now, self.slowest.map_or(self.timeout * 2, |time| time * 4 + SLOW))
     }
 
@@ -140,7 +140,7 @@ impl<'a> Bursts<'a> {
         self.pass_began = at;
     }
 
-    /// After the faults, the bursts continue until enough nodes work or the pass is over.
+    /// Sends the next burst after the faults. Returns None once enough nodes work or the pass is over.
     fn compare(&mut self, now: Nanos) -> Option<Vec<Command>> {
         let after = self.after.as_mut().filter(|_| self.width > 1)?;
         if let Some(Burst { node, errors, .. }) = self.burst.take() {
@@ -152,7 +152,7 @@ impl<'a> Bursts<'a> {
         if after.values().filter(|sample| sample.works()).count() >= self.nodes.len() {
             return None;
         }
-        // A node may serve one request after the other.
+        // The timeout grows with the width, because a node may serve the requests one after the other.
         self.send(now, self.timeout * u64::from(self.width))
     }
 
@@ -208,7 +208,7 @@ impl<'a> Bursts<'a> {
         };
         let burst = self.burst.as_mut().expect("a burst outlasts its reads");
         burst.pending.remove(&client);
-        // Such a refusal limits the width before the faults, and is no loss after them.
+        // A deliberate refusal limits the width before the faults, but does not count as a failure after them.
         let is_deliberate = status.is_some_and(|status| DELIBERATE_STATUSES.contains(&status))
             || (status.is_none() && burst.declined.contains(&client))
             || declared_refusal(self.plan, &done, status).is_some();
@@ -218,7 +218,7 @@ impl<'a> Bursts<'a> {
         Command::Disconnect { client }
     }
 
-    /// Adds the result to that of the survey.
+    /// Adds the results of the bursts to the survey's samples.
     pub(super) fn add_to(&self, samples: &mut Samples) {
         let Some(after) = self.after.as_ref().filter(|_| self.width > 1) else { return };
         let worked = |node: &NodeId| Sample::new(Probe::Concurrent(self.width), *node, Ok(()));

@@ -1,4 +1,4 @@
-//! The clients of a run: from a planned operation, through its follow-ups, to the next.
+//! The clients of a run. Each sends a planned operation, then the follow-ups that the workflow adds (such as `ack`), then the next.
 
 use super::{Alarm, Command, Driver, Phase};
 use crate::nemesis::Response;
@@ -12,7 +12,7 @@ use chaos_plan::plan::template::TestCommand;
 use chaos_plan::plan::{OPEN_ENDED, PlannedOperation, Timeouts};
 use std::borrow::Cow;
 
-/// The reader's timeouts grow to this in overtime.
+/// The upper limit to which the reader's timeouts grow in overtime.
 const LONGEST_READ: Nanos = Nanos::from_secs(20);
 
 pub(super) struct Client<'a> {
@@ -21,28 +21,28 @@ pub(super) struct Client<'a> {
     /// The index of the operation that is under way or comes next.
     pub(super) next: usize,
     state: ClientState,
-    /// When it sent its last operation.
+    /// When the client sent its last operation.
     began: Nanos,
     /// The workflow's operation, which is sent instead of the planned one.
     follow_up: Option<PlannedOperation>,
-    /// Whether the first step for the planned operation succeeded.
+    /// Whether the first request for the current planned operation succeeded. None until that request has completed.
     pub(super) succeeded: Option<bool>,
-    /// Whether that step certainly had no effect.
+    /// Whether that first request definitely failed (`fail`, not `info`).
     pub(super) has_failed: bool,
-    /// The last node that left its program without an outcome, and until when it begins its operations elsewhere.
+    /// The last node at which the client program got an unknown outcome, and the time until which operations start at other nodes.
     shunned: Option<(NodeId, Nanos)>,
-    /// The node that the history names for its present operation, instead of the one that was asked.
+    /// The node that served the current operation, if another one was asked. The history names this node.
     pub(super) served_by: Option<NodeId>,
-    /// The node that has its present request.
+    /// The node to which the client has sent its current request.
     pub(super) asked: Option<NodeId>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum ClientState {
     Idle,
-    /// It sends its follow-up operation at the next alarm.
+    /// The client sends its follow-up operation at the next alarm.
     Ready,
-    /// Its workflow resumes at the next alarm.
+    /// The client's workflow resumes at the next alarm.
     Waiting,
     Sending,
 }
@@ -73,7 +73,7 @@ impl<'a> Client<'a> {
         Some(&self.follow_up.as_ref().or(self.planned())?.op)
     }
 
-    /// Gives a write of the drill a new value. The last attempt may have happened, and a unique constraint would refuse it.
+    /// Gives a write of the drill a new value for its retry. The last attempt may have happened, so a unique constraint could reject it.
     fn renumber(&mut self) {
         if let Some(planned) = self.operations.to_mut().get_mut(self.next)
             && let Value::Text(text) = &mut planned.op.value
@@ -129,7 +129,7 @@ impl<'a> Driver<'a> {
         }
     }
 
-    /// Asks the workflow for a client's next step. Without one the client is done with its operation.
+    /// Asks the workflow for a client's next step. If there is no workflow, the client is done with its operation.
     fn consult(
         &mut self,
         index: usize,
@@ -169,7 +169,7 @@ impl<'a> Driver<'a> {
             }
             Step::Wait(time) => {
                 client.state = ClientState::Waiting;
-                // A workflow that has more to do at once does not poll.
+                // A wait of zero means that the workflow has more to do at once. Only real waits are polls, which get the backoff.
                 let time = if time == Nanos::ZERO { time } else { time.max(backoff) };
                 self.wake(self.now + time, Alarm::Client(index));
             }
@@ -177,8 +177,9 @@ impl<'a> Driver<'a> {
         }
     }
 
-    /// A slow read of much data must not look like an outage. So after a third of its time the reader waits for a third
-    /// of the rest, which leaves time to ask other nodes. In overtime it waits for a third of the time so far.
+    /// The reader's timeouts, which grow so that a slow read of much data does not look like an outage. Once
+    /// a third of the recovery time has passed, they are a third of the remaining time, which leaves time to
+    /// ask other nodes. In overtime they are a third of the time waited so far.
     fn reader_timeouts(&self) -> Timeouts {
         let usual = self.sessions.timeouts;
         let deadline = match self.phase {
@@ -192,14 +193,14 @@ impl<'a> Driver<'a> {
         if left > self.plan.time_to_recover() * 2 / 3 {
             return usual;
         }
-        // The last pass of a survey gives the reason, so it must not be cut short.
+        // The errors of a survey's last pass are the ones reported, so its timeouts must not shrink as the deadline nears.
         let left = if self.is_surveying() { left.max(self.plan.oracle.recovery / 3) } else { left };
         let least =
             self.overdue(self.now).map_or(left, |overdue| overdue.waited.min(LONGEST_READ * 3)) / 3;
         Timeouts { attempt: usual.attempt.max(least), operation: usual.operation.max(least) }
     }
 
-    /// Whether a final read still waits for its own node, which may have just restarted. Later any node will do.
+    /// Whether a final read must stay at its assigned node, which may have just restarted. After a grace period any node may serve it.
     fn insists_on_node(&self, client: usize) -> bool {
         client == self.reader()
             && self.clients[client].planned().is_some_and(|read| read.first.is_some())
@@ -229,7 +230,7 @@ impl<'a> Driver<'a> {
                           remove `max_value_size`, or start without data";
             self.commands.push_back(Command::GiveUp(reason.to_owned()));
         }
-        // Even a read may change the state of a client program.
+        // Without deduplication only idempotent operations are retried. With a client program none is: even a read may change its state.
         if !self.deduplicates
             && (self.plan.target.has_client_program()
                 || !is_idempotent(&self.profile, &planned.op.f))
@@ -267,7 +268,7 @@ impl<'a> Driver<'a> {
                 self.clients[client].asked = Some(node);
                 Command::Send { client, node, request, until }
             }
-            // A client may learn of a broken connection just after its deadline.
+            // `until` may be in the past, because a client may learn of a broken connection just after its deadline.
             Todo::Wait { until } => Command::Sleep { client, until: until.max(self.now) },
             Todo::Done(done) => return self.completed(client, &done, is_response),
         };
@@ -277,7 +278,7 @@ impl<'a> Driver<'a> {
     fn completed(&mut self, index: usize, done: &Completion, is_response: bool) {
         if self.is_in_baseline() && self.clients[index].succeeded.is_none() {
             let op = self.clients[index].operations[0].op.clone();
-            // A workflow may first finish an earlier operation, such as a release. Then the trial is repeated.
+            // A workflow may first finish an earlier operation, such as a release. That result is not surveyed, and the survey asks again.
             let is_other = self.clients[index].follow_up.as_ref().is_some_and(|it| it.op.f != op.f);
             if !(is_other && (done.kind == EventType::Ok || is_response)) {
                 self.surveyed(&op, done);
@@ -333,7 +334,7 @@ impl<'a> Driver<'a> {
         self.consult(index, |workflow, turn| workflow.resume(turn, outcome));
     }
 
-    /// A client is done with an operation of the plan and all that followed from it.
+    /// Handles the completion of a client's planned operation, including all of its follow-ups.
     fn finished(&mut self, index: usize) {
         for admitted in self.gate.leave(index) {
             self.wake(self.now, Alarm::Client(admitted));
@@ -364,8 +365,8 @@ impl<'a> Driver<'a> {
         self.consult(self.reader(), |workflow, turn| workflow.drain(turn));
     }
 
-    /// A drain ends by itself, when nothing is owed or nothing has progressed for its time. The second one has the
-    /// overtime for that, and the third follows a jump of the date.
+    /// Ends a drain, or begins another. A drain stops when no work is pending or nothing has progressed for its timeout. If work
+    /// is still pending, a second drain uses the overtime as its timeout, and a third follows a jump of the nodes' date.
     fn end_drain(&mut self) {
         let is_awaited =
             self.plan.oracle.checks.iter().any(|check| check.stage() == Some(Stage::Drain))
@@ -387,7 +388,7 @@ impl<'a> Driver<'a> {
         (self.phase, self.wait.usual) = (Phase::Over, Nanos::MAX);
     }
 
-    /// Schedules a client's next operation, and ends the phase that waited for its last.
+    /// Schedules a client's next operation. If the reader has none left, ends the phase that waited for it.
     fn advance(&mut self, index: usize, succeeded: bool) {
         let reader = self.reader();
         let is_open = self.phase == Phase::Faults && self.plan_time() < self.duration;
@@ -416,7 +417,7 @@ impl<'a> Driver<'a> {
                 || (self.phase == Phase::Faults
                     && index < reader
                     && self.has_assigned_operations());
-            // A queue keeps a message for its consumer as long as that is connected.
+            // Disconnect a finished client, because a queue reserves a delivered message for its consumer as long as that is connected.
             self.commands.extend((!gets_more).then_some(Command::Disconnect { client: index }));
             self.release(index, succeeded);
         }

@@ -1,6 +1,6 @@
-//! What follows the work of the clients: the stages that the backend samples, and the last test commands.
+//! The end of a run, after the clients' work: checks of the services, the election and the test suite, and the last test commands.
 //!
-//! The backend performs one [`Task`] at a time, and reports its result. It decides nothing about time.
+//! The backend performs one [`Task`] at a time, and reports its result. The driver decides when to retry and when to give up.
 
 use super::{Alarm, Command, Driver, Pace, Phase};
 use chaos_node::Nanos;
@@ -9,10 +9,10 @@ use chaos_plan::plan::Property;
 use chaos_plan::plan::template::{CommandKind, Template};
 use std::collections::VecDeque;
 
-/// The time between two samples of a stage that holds, but has not held for long enough.
+/// The polling interval of a stage that is healthy, but has not yet been healthy for long enough.
 const STEADY_POLL: Nanos = Nanos::from_millis(100);
 
-/// How long a healthy cluster is watched for a worker's reconnect. A missing one is only a warning.
+/// How long the driver waits for a worker to reconnect to an otherwise healthy cluster. If it does not, that is only a warning.
 const RECONNECT: Nanos = Nanos::from_secs(15);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -25,41 +25,41 @@ pub enum Task {
     Run(CommandKind),
 }
 
-/// One attempt of a stage.
+/// The result of one check of a recovery stage.
 #[derive(Clone, Debug)]
 pub struct Reading {
-    /// The driver sets their times.
+    /// What each node showed. The driver fills in the times.
     pub samples: Samples,
-    /// For how long nothing may be pending before the stage has passed.
+    /// How long the stage must stay healthy without interruption before it passes.
     pub steady: Nanos,
     pub outlook: Outlook,
 }
 
-/// What waiting can do about something that is pending.
+/// Whether waiting longer can help a stage that has not passed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outlook {
     MayRecover,
-    /// Overtime would decide nothing.
+    /// The stage gets only its usual time, because overtime would not change the verdict.
     UsualTimeOnly,
-    /// If it outlasts the usual time, the workload is wrong, and the run is unknown for this reason.
+    /// If the stage does not pass in its usual time, the workload is wrong, and the run is inconclusive for this reason.
     Misdescribed(String),
-    /// A node has crashed, which is the finding.
+    /// A node has crashed. The crash is what gets reported, so the stage ends at once.
     Hopeless,
 }
 
 #[derive(Default)]
 pub(super) struct Ending {
-    /// The first is under way.
+    /// The tasks that remain; the first of them is running.
     tasks: VecDeque<Task>,
     /// When the present task and its last attempt began.
     began: Nanos,
     attempted: Nanos,
     attempts: u32,
-    /// Since when nothing has been pending.
+    /// Since when the current stage has been healthy without interruption.
     holds_since: Option<Nanos>,
-    /// The time of the sample after the last one in which a worker lacked a connection.
+    /// When all workers were connected again: the time of the first sample after the last one that showed a disconnected worker.
     reconnected: Nanos,
-    /// When the faults of the drill ended, or else all others.
+    /// When the last fault ended, counting those of the drill.
     disturbed: Nanos,
 }
 
@@ -93,7 +93,7 @@ impl Driver<'_> {
         self.begin_task();
     }
 
-    /// The task that is under way. None once the run is over.
+    /// The task that is running, or None once the run is over.
     pub fn task(&self) -> Option<Task> {
         self.ending.tasks.front().copied()
     }
@@ -102,7 +102,7 @@ impl Driver<'_> {
         (self.ending.began, self.ending.attempts, self.ending.holds_since) = (self.now, 0, None);
         self.ending.reconnected = Nanos::ZERO;
         let since = match self.task() {
-            // A drill may have killed the leader.
+            // The deadline of the election counts from the end of the drill, which may have killed the leader.
             Some(Task::Sample(Stage::Election)) => self.ending.disturbed,
             _ => {
                 self.phases.healed.unwrap_or_default().max(self.last_arrival())
@@ -123,7 +123,7 @@ impl Driver<'_> {
         self.commands.extend(self.task().map(Command::Perform));
     }
 
-    /// The backend has performed the task. A stage has no reading if it cannot be sampled.
+    /// Handles the result of the current task. `reading` is None for a command, and for a stage that cannot be sampled.
     pub(super) fn performed(&mut self, reading: Option<Reading>) {
         match reading.and_then(|reading| self.next_attempt(reading)) {
             Some(time) => self.wake(time, Alarm::Task),
@@ -134,7 +134,7 @@ impl Driver<'_> {
         }
     }
 
-    /// None if the stage is over.
+    /// When to sample the stage again, or None if it has passed or failed.
     fn next_attempt(&mut self, Reading { mut samples, steady, outlook }: Reading) -> Option<Nanos> {
         let Ending { began, attempted, attempts, .. } = self.ending;
         (samples.began, samples.settled) = (began, self.now);
@@ -155,7 +155,7 @@ impl Driver<'_> {
             return None;
         }
         self.ending.holds_since = None;
-        // Earlier stages may have used up the time, and a pool finds its broken connections only by using them.
+        // Allow a second attempt even if earlier stages used up the time: a pool finds its broken connections only by using them.
         let least = if attempts == 1 { self.now + Nanos(1) } else { began };
         self.wait.usual = self.wait.usual.max(least).max(began + steady);
         let is_over = attempted >= self.wait.usual;

@@ -4,7 +4,7 @@ use super::{Alarm, Command, Driver, Phase};
 use chaos_node::{Nanos, NodeId, Observation, Role};
 use chaos_plan::faults::{Order, View};
 
-/// Messages that arrive within this fraction of `recovery` do not postpone the final reads, but only their deadline.
+/// Messages that arrive within `recovery / SHORT_DELAY` do not postpone the final reads, but only their deadline.
 const SHORT_DELAY: u64 = 4;
 
 impl Driver<'_> {
@@ -50,7 +50,7 @@ impl Driver<'_> {
         }
     }
 
-    /// A script is played to its end.
+    /// Ends the fault phase because the load has ended. A run with a script continues until the script ends.
     pub(super) fn end_early(&mut self) {
         if self.phase == Phase::Faults && self.script.is_none() {
             self.nemesis.cancel();
@@ -97,7 +97,7 @@ impl Driver<'_> {
         }
     }
 
-    /// The reader is done, so the cluster serves. The baseline is compared, or the next node of the drill dies.
+    /// Continues after the reader's reads have succeeded: repeats the baseline, kills the drill's next victim, or lets clients finish.
     pub(super) fn recovered(&mut self, deaths: usize) {
         let deadline = std::mem::replace(&mut self.wait.usual, Nanos::MAX);
         if self.survey.is_some() {

@@ -1,7 +1,7 @@
 //! The first stages of the recovery: the reader reads all keys, and repeats that until the reads show all writes.
 //!
-//! The properties themselves say whether a round of reads suffices. Each round is recorded, and they check the last.
-//! Transactions have [their own wait](chaos_node::commits), which ends when any one node has shown a write.
+//! The checked properties decide whether a round of reads suffices. Every round is recorded, and the properties check
+//! the last. Transactions have [their own wait](chaos_node::commits), which ends when any one node has shown a write.
 
 use super::{Alarm, Driver, Pace, Phase};
 use chaos_check::check::{lacks_writes, may_lag};
@@ -11,10 +11,10 @@ use chaos_plan::facts::probe::{Outcome, Probe, Sample, Samples, Stage};
 use chaos_property::{Execution, Phases};
 use std::collections::BTreeMap;
 
-/// How the nodes of the user's server have last treated the reader. A control decides about a server that only refuses.
+/// The last responses of the user's server to the reader. If the server only refuses, a control run decides whether that is a failure.
 #[derive(Default)]
 pub(super) struct LastResponses {
-    /// The last response of each node that has ever sent one, and since when it has been of that kind.
+    /// The last response of each node that has ever responded, with the start of its current streak of failures.
     responses: BTreeMap<NodeId, LastResponse>,
     /// When each node was last asked.
     asked: BTreeMap<NodeId, Nanos>,
@@ -27,7 +27,7 @@ struct LastResponse {
 }
 
 impl LastResponses {
-    /// A request to a node is over, with or without a response.
+    /// Records that a request to a node has ended. `response` is None if the node did not respond.
     pub(super) fn add(&mut self, now: Nanos, node: NodeId, response: Option<Sample>) {
         self.asked.insert(node, now);
         if let Some(sample) = response {
@@ -37,7 +37,7 @@ impl LastResponses {
         }
     }
 
-    /// The nodes that were asked since this time, unless none of them refuses or has stopped responding.
+    /// The results of the nodes that were asked since `since`. None unless one of them refuses requests or has stopped responding.
     fn samples(&self, since: Nanos, absent: &[NodeId]) -> Option<Samples> {
         let mut samples = Samples::new(Stage::Reads, Nanos::MAX, since);
         for (node, last) in &self.responses {
@@ -60,7 +60,7 @@ impl LastResponses {
 }
 
 impl Driver<'_> {
-    /// What an attempt shows of its node. A follower that redirects shows nothing.
+    /// Classifies a node's response to an attempt. A redirect, as from a follower, counts as neither success nor failure.
     pub(super) fn sample(&self, f: &str, node: NodeId, attempt: &Attempt) -> Sample {
         let outcome = match attempt {
             Attempt::Answered(Reply::Ok(_)) => Outcome::Works,
@@ -77,13 +77,13 @@ impl Driver<'_> {
         Sample { probe: Probe::Succeeds(f.to_owned()), node, outcome }
     }
 
-    /// The responses in the second half of the wait, if a node has refused or was silent then.
+    /// Evidence of why the cluster did not serve: the responses in the second half of the wait, if a node refused or was silent then.
     pub(super) fn unserved(&self) -> Option<Samples> {
         let since = self.now - (self.now - self.wait.since) / 2;
         self.last_responses.samples(since, &self.nemesis.drill_victims())
     }
 
-    /// Begins the final reads at a time, after the faults or after so many deaths of the drill.
+    /// Schedules the final reads for the time `reads`. `deaths` is the number of nodes that the drill has killed so far.
     pub(super) fn recover(&mut self, deaths: usize, reads: Nanos) {
         (self.phase, self.wait.since) = (Phase::Recovery { deaths }, self.now);
         self.wait.begin(Stage::Reads, self.usual_end(), self.now);
@@ -94,8 +94,8 @@ impl Driver<'_> {
         self.wake(reads, Alarm::Client(self.reader()));
     }
 
-    /// A client's attempt is over. chaos decides how many final reads there are, so the time of one that succeeds
-    /// extends the deadline. Failed attempts and the pauses between them use it up.
+    /// Extends the deadline by the duration of a successful final read, because chaos decides how many reads
+    /// there are. Failed attempts and the pauses between them count against the deadline.
     pub(super) fn exclude_read_time(&mut self, client: usize, attempt: &Attempt) {
         if matches!(self.phase, Phase::Recovery { .. })
             && client == self.reader()
@@ -109,7 +109,7 @@ impl Driver<'_> {
         }
     }
 
-    /// The time until then is added by chaos, and so extends the deadline of the final reads.
+    /// Extends the deadline of the final reads by the time until `end`, which chaos caused and not the cluster.
     pub(super) fn exclude_until(&mut self, end: Nanos) {
         let time = end.saturating_sub(self.accounted);
         self.accounted += time;
@@ -117,8 +117,8 @@ impl Driver<'_> {
         self.wait.usual += time;
     }
 
-    /// The time of a recovery that the reads have just shown. If only the time that chaos added made it late, that is
-    /// subtracted. It still follows the last fault, which would otherwise count as a part of the drill.
+    /// The time at which the cluster counts as recovered, now that the reads have succeeded. If it is late only because of time that chaos
+    /// added, that time is subtracted. The result stays after the last fault, which would otherwise count as part of the drill.
     fn time_of_recovery(&self) -> Nanos {
         let is_late = self.now + self.excluded > self.wait.usual;
         if is_late && (self.plan.has_deadline() || self.now <= self.wait.usual) {
@@ -131,8 +131,8 @@ impl Driver<'_> {
         self.now
     }
 
-    /// Replaces [`Driver::record_baseline`] if a fault has hit the boot, and the cluster does not serve yet. It gets the wait
-    /// that follows any fault, and then the baseline is recorded.
+    /// Replaces [`Driver::record_baseline`] if a fault was injected during the boot, and the cluster does not serve
+    /// yet. The cluster gets the same time to recover as after any fault, and then the baseline is recorded.
     pub fn await_first_service(&mut self, now: Nanos) {
         let mut operations = self.plan.after_death(0);
         operations.drain(..self.plan.last_reads().len().saturating_sub(1));
@@ -144,7 +144,7 @@ impl Driver<'_> {
         self.recover(0, now);
     }
 
-    /// The reader has read a key. Keys that chaos has added must not use up the time that the workload allows.
+    /// Restarts the deadline after a successful read once the workload's own keys are read, so that chaos's extra reads do not use it up.
     pub(super) fn renew_deadline(&mut self) {
         let done = self.clients[self.reader()].next;
         let waited = self.end_of_wait_for_nodes().map(|end| end + self.sessions.timeouts.operation);
@@ -167,7 +167,7 @@ impl Driver<'_> {
             .then(|| self.wait.since + self.plan.oracle.settle + time)
     }
 
-    /// A read has failed, and the reader repeats it. The run ends when the backend sees that the wait is over.
+    /// Schedules the retry of a failed final read. The retries end when the backend sees that the wait is over.
     pub(super) fn repeat_read(&mut self) {
         if self.now >= self.wait.limit() {
             let samples = self.unserved();
@@ -191,7 +191,7 @@ impl Driver<'_> {
         self.overdue(self.now).map_or(Nanos::ZERO, |overdue| Pace::Request.pause(overdue.waited))
     }
 
-    /// The reader has read all keys, so the cluster serves.
+    /// Continues after the reader has read all keys, which shows that the cluster serves.
     pub(super) fn end_reads(&mut self, deaths: usize) {
         self.pass_stage();
         if self.phases.ready.is_none() {
@@ -210,14 +210,14 @@ impl Driver<'_> {
         }
     }
 
-    /// Whether the final reads are repeated because they may only lag. That matters if stale reads can be accepted.
+    /// Whether to repeat the final reads because a missing write may be stale and not lost. That matters if stale reads can be accepted.
     fn awaits_lagging_write(&self) -> bool {
         self.plan.rereads_lagging_keys()
             && self.now < self.wait.usual
             && self.so_far().is_some_and(|so_far| may_lag(self.plan, &so_far))
     }
 
-    /// The reader has finished the round of reads that began at this time.
+    /// Repeats the final reads if they still miss writes and time remains. `round` is when the reads that just ended began.
     pub(super) fn converge(&mut self, round: Nanos) {
         let (history, phases) = (self.recorder.known(), Phases { end: self.now, ..self.phases });
         let so_far = Execution { history, phases, ..Execution::default() }.into();

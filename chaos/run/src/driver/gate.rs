@@ -1,4 +1,4 @@
-//! Which test commands may run at the same time: a serial driver excludes all other drivers.
+//! Decides which test commands may run at the same time: a serial command excludes all others except `anytime` commands.
 
 use chaos_plan::plan::template::CommandKind;
 use std::collections::{BTreeMap, VecDeque};
@@ -11,7 +11,7 @@ pub struct Gate {
 }
 
 impl Gate {
-    /// Whether the client may start its command now. If not, [`Gate::leave`] returns it when it may.
+    /// Whether the client may start its command now. If not, it is queued, and a later [`Gate::leave`] returns it.
     pub fn enter(&mut self, client: usize, kind: CommandKind) -> bool {
         if kind == CommandKind::Anytime || self.running.contains_key(&client) {
             return true;
@@ -20,7 +20,7 @@ impl Gate {
         self.admit().contains(&client)
     }
 
-    /// Returns the clients that may start now.
+    /// Releases the client's lock, and returns the waiting clients that may start now.
     pub fn leave(&mut self, client: usize) -> Vec<usize> {
         self.running.remove(&client);
         self.admit()

@@ -1,16 +1,16 @@
-//! The drain of a system that may lose messages.
+//! The final drain of a message queue that is allowed to lose messages.
 //!
-//! It must deliver new ones after the faults, but may lose all of them until its consumers have reconnected. So each pause
-//! of the drain begins with a new message for each queue that has delivered none, and continues until several have arrived.
+//! Such a system must deliver new messages after the faults, but may lose all of them until its consumers have reconnected. So
+//! before each pause the drain sends a new message to each queue that has delivered none, until several have arrived.
 
 use chaos_node::behaviour::{Outcome, Route, Step, Turn, Workflow};
 use chaos_node::{Nanos, Op, Operation, Profile, Rng, Value, Values};
 use chaos_plan::plan::{AllowedLoss, Plan};
 
-/// More values than the surveys write.
+/// An offset that keeps the values of new messages above all those that the baseline writes.
 const SURVEY_VALUES: u64 = 100_000;
 
-/// This many messages must arrive. The gaps between them show one broken consumer among several.
+/// The number of new messages that must arrive. With several, gaps between them reveal one broken consumer among many.
 const ARRIVALS: usize = 5;
 
 struct Lossy {
@@ -21,16 +21,16 @@ struct Lossy {
     rng: Rng,
     /// How many drains have begun. All but the first are in overtime.
     drains: u32,
-    /// The messages since the faults.
+    /// The messages that were sent after the faults were healed.
     sent: Vec<Op>,
-    /// The message that is under way.
+    /// The new message whose send has not completed yet.
     sending: Option<Op>,
-    /// The queues that get a message next, and the pause that follows those.
+    /// The queues that still get a new message in this round. The drain then waits for `pause`.
     due: Vec<Value>,
     pause: Nanos,
 }
 
-/// Leaves the workflow as it is, unless the plan may lose messages and checks its recovery.
+/// Wraps the workflow in this drain if the plan allows lost messages and checks recovery. Otherwise returns it unchanged.
 pub(super) fn wrap(inner: Box<dyn Workflow>, plan: &Plan, profile: &Profile) -> Box<dyn Workflow> {
     if plan.oracle.allowed_loss != Some(AllowedLoss::Messages)
         || plan.baseline.operations.is_empty()

@@ -1,12 +1,12 @@
 //! Runs a plan on a booted cluster: the phases of a run and its clients, for every backend.
 //!
-//! The reader records a baseline. Clients work while faults are injected. Then all faults are healed, the reader reads
-//! every key, and tries again what worked in the baseline. In the drill nodes die one after the other, and the reader
-//! repeats its reads after each death. The client API may drain the cluster. At last come the [`Task`]s, which need no
-//! client.
+//! The *reader* is a client that chaos adds. It records a baseline: which operations succeed before any fault. Then clients work
+//! while faults are injected. Then all faults are healed, and the reader reads every key and repeats the baseline. In the *drill*
+//! nodes are killed one after the other, and the reader repeats its reads after each kill. The client API may then *drain* the
+//! cluster, for example by consuming its queues. Last come the [`Task`]s, which need no client.
 //!
-//! The driver is pure. A backend passes it [`Event`]s, executes its [`Command`]s in order, and only carries time
-//! and bytes. It may give the driver only the head of a plan, and [the rest](Driver::extend) in time.
+//! The driver does no I/O. A backend passes it [`Event`]s, executes its [`Command`]s in order, and provides only the clock and
+//! the transport. A backend may give the driver only the head of a plan, and add [the rest](Driver::extend) during the run.
 
 mod baseline;
 mod bursts;
@@ -54,56 +54,56 @@ use understanding::Understanding;
 use wait::Wait;
 pub use wait::{DAY, Overdue, Pace, Stall};
 
-/// The most events for which room is reserved at the start.
+/// The maximum number of history events for which memory is reserved at the start.
 const MOST_ROOM: usize = 1 << 16;
-/// The room for the final reads.
+/// The number of history events that are reserved for the final reads.
 const FINAL_EVENTS: usize = 128;
 
-/// What happened in the backend.
+/// An input of the driver: something that happened in the backend.
 #[derive(Debug)]
 pub enum Event<'a> {
     /// The time of a [`Command::Wake`] has come.
     Alarm(Alarm),
     /// The one result of a [`Command::Send`] or [`Command::Sleep`].
     Attempt { client: usize, attempt: Attempt },
-    /// The HTTP status of the attempt that follows.
+    /// The HTTP status of the response that the next `Attempt` event reports.
     Status(u16),
-    /// The attempt that follows has succeeded at another node than the one that was asked.
+    /// The request that the next `Attempt` event reports was served by this node, and not by the one that the client asked.
     ServedBy { client: usize, node: NodeId },
-    /// A node reported something. `is_current` is false if it was killed since. `time` is when it happened, if that is
-    /// known and may be earlier than now.
+    /// A node reported an observation, such as a new role. `is_current` is false if the node has been killed
+    /// since. `time` is when the node made the observation, if that is known and may be earlier than now.
     Observed { node: NodeId, time: Option<Nanos>, observation: &'a Observation, is_current: bool },
-    /// A node no longer runs. This causes no command.
+    /// A node has exited or was killed. The driver issues no command in response.
     Down { node: NodeId, crashed: bool },
-    /// An [`Order::Terminate`], an [`Order::Run`] or an [`Order::Idle`] is over.
+    /// The backend has finished executing an [`Order::Terminate`], an [`Order::Run`] or an [`Order::Idle`].
     Executed { fault: usize, node: NodeId },
-    /// A thread is held at the point of an [`Order::Arm`].
+    /// A thread has reached the I/O point that an [`Order::Arm`] named, and is suspended there until the fault is injected.
     Held { fault: usize },
     /// A program under test has asked for a period without faults.
     Quiet { until: Nanos },
     /// The program that was the only load has finished, so further faults would test nothing.
     LoadEnded,
-    /// The result of a [`Command::FindListener`], if there is one. This causes no command.
+    /// The node of a [`Command::FindListener`] listens on a port. The driver issues no command in response.
     Listening(NodeId),
-    /// In real time, the waits since the last such event. This causes no command.
+    /// In real time: how long the run has waited for a CPU since the last such event. The driver issues no command in response.
     Stalled(Stall),
-    /// The result of a [`Command::FindViolation`], if there is one.
+    /// A [`Command::FindViolation`] has found a violation of this property.
     Violated(Property),
     /// The result of a [`Command::Perform`].
     Performed(Option<Reading>),
 }
 
-/// What the driver waits for.
+/// The purpose of a timer that the driver sets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Alarm {
-    /// This client's next step. A backend may delay it until the client can send.
+    /// The next step of this client is due. A backend may delay the alarm until the client can send.
     Client(usize),
     Nemesis,
     Script,
     Heal,
-    /// The next concurrent reads.
+    /// The next burst of concurrent reads is due.
     Burst,
-    /// The next attempt of the present [`Task`].
+    /// The next attempt of the current [`Task`] is due.
     Task,
 }
 
@@ -132,22 +132,22 @@ pub enum Command {
     Inject(Order),
     /// Check whether this node listens on a TCP port.
     FindListener(NodeId),
-    /// Check whether the run so far has a violation that no wait can repair.
+    /// Check whether the run so far has a violation that waiting longer cannot undo.
     FindViolation,
-    /// Advance the date of all nodes by this time.
+    /// Advance the wall clocks of all nodes by this duration.
     AdvanceDate(Nanos),
-    /// It comes only after [`Driver::begin_ending`].
+    /// Perform one of the last tasks of the run. The driver issues this command only after [`Driver::begin_ending`].
     Perform(Task),
-    /// End the run, which cannot be checked for this reason.
+    /// Abort the run as inconclusive, for this reason.
     GiveUp(String),
-    /// Add this to the trace.
+    /// Add this observation to the run's trace.
     Note(NodeId, Observation),
-    /// Add this to the facts. The box keeps the frequent commands small.
+    /// Add this fact to the record of the run, which the checks read. The box keeps the frequent commands small.
     Record(NodeId, Box<Payload>),
-    /// An operation is over. The note is for the trace of its node.
+    /// A client's operation has completed. `note` is a line for the trace of the node that was asked last.
     Completed {
         client: usize,
-        /// The index of its end in the history, if it is there.
+        /// The index of the completion event in the history, or None if the operation is not recorded.
         event: Option<u64>,
         session: u64,
         kind: EventType,
@@ -160,10 +160,9 @@ pub struct Booted<'a> {
     pub sessions: Sessions,
     pub limits: Limits,
     pub profile: Profile,
-    /// Whether clients can do an operation of the profile.
+    /// Returns whether clients support the operation with this name.
     pub can: &'a dyn Fn(&str) -> bool,
-    /// Whether nodes recognize a request that is sent again. Otherwise a write is not retried once it may have
-    /// happened.
+    /// Whether nodes deduplicate retried requests. If they do not, a write is not retried once it may have been executed.
     pub deduplicates: bool,
     /// Whether a read may take longer as the data grows. Then the reader's timeouts grow, too.
     pub has_slow_reads: bool,
@@ -184,29 +183,29 @@ impl Booted<'_> {
     }
 }
 
-/// The state of a run.
+/// The state machine that drives one run through its phases.
 pub struct Driver<'a> {
-    /// Perhaps only its head.
+    /// The plan, or only its head if the backend delivers it in parts.
     plan: &'a Plan,
-    /// That of the plan, once it is known.
+    /// The length of the fault phase. It is `OPEN_ENDED` until the last part of the plan has arrived.
     duration: Nanos,
     skips_operations: bool,
-    /// Whether a key had a number from the start that clients would [pad](chaos_client::padding).
+    /// Whether a key's initial value was a number that clients would [pad](chaos_client::padding), so that `cas` cannot match it.
     has_unpadded_number: bool,
     now: Nanos,
     phase: Phase,
     phases: Phases,
     wait: Wait,
-    /// When the [timed reads](Plan::timed_reads) were done, if more follow.
+    /// When the [timed reads](Plan::timed_reads) completed, if further final reads follow them.
     served: Option<Nanos>,
-    /// Up to when the time of the final reads is divided between the cluster and chaos.
+    /// The time up to which the wait for the final reads has been attributed either to the cluster or to chaos.
     accounted: Nanos,
-    /// The share of chaos: delayed messages and successful reads.
+    /// The part of that wait which chaos caused and which extends the deadline: delayed messages and successful reads.
     excluded: Nanos,
-    /// The leader of the newest term.
+    /// The newest term with a known leader, and that leader.
     leader: Option<(u64, NodeId)>,
     nemesis: Nemesis,
-    /// The end of the quiet periods that programs have asked for, perhaps before the start.
+    /// The end of the fault-free periods that programs under test have requested. A request may precede the start of the plan.
     quiet_until: Nanos,
     script: Option<Script>,
     sessions: Sessions,
@@ -214,9 +213,9 @@ pub struct Driver<'a> {
     deduplicates: bool,
     has_slow_reads: bool,
     workflow: Option<Box<dyn Workflow>>,
-    /// By [number](chaos_client::Clients).
+    /// All clients, indexed by their [number](chaos_client::Clients).
     clients: Vec<Client<'a>>,
-    /// Until it was repeated after the faults.
+    /// The survey of which operations work at which node. It is dropped once it has been repeated after the faults.
     survey: Option<Survey<'a>>,
     bursts: Option<Bursts<'a>>,
     /// The HTTP status of the attempt that is being handled.
@@ -231,30 +230,30 @@ pub struct Driver<'a> {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Phase {
-    /// The backend reports what nodes observed while they booted.
+    /// The plan has not started. The backend reports what nodes observed while they booted.
     Booted,
-    /// The reader reads the key with this index, at most until the deadline.
+    /// The reader reads the initial value of the key with this index, and retries until the deadline.
     InitialState {
         key: usize,
         deadline: Nanos,
     },
     Baseline,
     Faults,
-    /// Their time is over, but a node still shuts down, a command still runs, or a delayed message is in flight.
+    /// The fault phase is over, but a node is still shutting down, a command is still running, or a delayed message is in flight.
     Healing,
-    /// The reader reads all keys, after so many deaths of the drill.
+    /// The reader does the final reads. `deaths` is the number of nodes that the drill has killed so far.
     Recovery {
         deaths: usize,
     },
-    /// The reader repeats its reads from the time `round` on, because they lacked writes.
+    /// The reader repeats the final reads because they missed writes. `round` is when the current repetition began.
     Convergence {
         round: Nanos,
     },
-    /// All data is read. Slow clients must finish, or they could see writes that are not in the history.
+    /// The final reads are done. Slow clients must finish before the baseline is repeated, or they could see its unrecorded writes.
     Quiescing,
-    /// The reader tries what worked in the baseline.
+    /// The reader repeats the operations that succeeded in the baseline.
     Comparison,
-    /// The reader is done, and slow clients may finish. Before a drain they must.
+    /// The reader is done, and slow clients may finish until the deadline. Before a drain there is no deadline.
     Stragglers {
         deadline: Option<Nanos>,
     },
@@ -263,10 +262,10 @@ enum Phase {
 }
 
 impl<'a> Driver<'a> {
-    /// It takes the observations of the boot, and then [starts](Driver::start).
+    /// Creates a driver that accepts the observations of the boot until it is [started](Driver::start).
     pub fn new(plan: &'a Plan, cluster: &Booted<'_>) -> Driver<'a> {
         let planned = plan.load.clients.iter().map(|client| Cow::Borrowed(&client.operations[..]));
-        // The probe has done its work.
+        // Two clients follow those of the plan: the probe, which only detects the end of the boot and is now idle, and the reader.
         let all = planned.chain([Cow::Owned(Vec::new()), Cow::Owned(plan.last_reads())]);
         let client = |(operations, number)| Client::new(cluster.sessions.open(number), operations);
         let operations: usize =
@@ -318,7 +317,7 @@ impl<'a> Driver<'a> {
         }
     }
 
-    /// Clients and faults begin. The times of the plan count from now.
+    /// Starts the clients and the faults. The times in the plan count from now.
     pub fn start(&mut self, now: Nanos) {
         assert_eq!(self.phase, Phase::Booted, "a plan starts once");
         (self.now, self.phase, self.phases.ready) = (now, Phase::Faults, Some(now));
@@ -355,7 +354,7 @@ impl<'a> Driver<'a> {
         }
     }
 
-    /// Drops the rest for good, including that of later parts.
+    /// Permanently skips the remaining operations and faults that `keep` excludes, including those of later parts of the plan.
     pub fn keep(&mut self, keep: Keep) {
         self.skips_operations |= keep == Keep::Nothing;
         if keep != Keep::All {
@@ -363,7 +362,7 @@ impl<'a> Driver<'a> {
         }
     }
 
-    /// The faults that it knows so far, by the index of their orders and records.
+    /// The faults received so far. Orders and fault records refer to a fault by its index here.
     pub fn faults(&self) -> &[PlannedFault] {
         self.nemesis.faults()
     }
@@ -409,7 +408,7 @@ impl<'a> Driver<'a> {
             }
             Event::Down { node, crashed } => {
                 self.depose(node);
-                // That crash is the finding, and nothing restarts the node.
+                // The crash already violates `no-crash` and nothing restarts the node, so waiting longer for a recovery is pointless.
                 if crashed && self.plan.oracle.checks.contains(&Property::NO_CRASH) {
                     self.end_overtime();
                 }
@@ -458,7 +457,7 @@ impl<'a> Driver<'a> {
         self.follow(client, todo, is_response);
     }
 
-    /// Reports to the survey, the script and the record of refusals how a node has treated a request.
+    /// Reports whether and how a node responded to a request: to the survey, the script and `last_responses`.
     fn note_response(&mut self, client: usize, attempt: &Attempt) {
         let Some(node) = self.clients[client].asked.take() else { return };
         let has_responded =
@@ -493,7 +492,7 @@ impl<'a> Driver<'a> {
         self.commands.pop_front()
     }
 
-    /// No alarm announces a deadline, so a backend must ask now and then.
+    /// Whether the clients' work is over. Deadlines set no alarm, so a backend must call this periodically.
     #[inline]
     pub fn is_over(&self, now: Nanos) -> bool {
         match self.phase {
@@ -515,7 +514,7 @@ impl<'a> Driver<'a> {
             && matches!(self.phase, Phase::Recovery { deaths: 0 } | Phase::Convergence { .. })
     }
 
-    /// The history since the last export, if it takes more than about so many bytes. [`Driver::finish`] leaves it out.
+    /// Removes and returns the history since the last export, once it exceeds about `bytes`. [`Driver::finish`] omits exported events.
     pub fn export_history(&mut self, bytes: usize) -> Option<Vec<chaos_checker::Event>> {
         let events = self.recorder.export(bytes)?;
         if self.plan.schedule.wait.awaits_convergence {
@@ -536,7 +535,7 @@ impl<'a> Driver<'a> {
         Some(Execution { history, faults, phases, ..Execution::default() })
     }
 
-    /// The history, the faults, the script's result and the phases. The backend adds the rest.
+    /// Ends the run, and returns its history, faults, script result and phases. The backend fills in the other fields.
     pub fn finish(self, now: Nanos) -> Execution {
         let ready = self.ready();
         let faults = self.nemesis.records().into_iter().map(|record| record.since(ready)).collect();
@@ -575,7 +574,7 @@ impl<'a> Driver<'a> {
     }
 }
 
-/// The workflow of transactions, which profiles of any API may have.
+/// For transactional workloads of any API: the workflow that waits until reads reflect the committed transactions.
 fn catch_up(plan: &Plan) -> Option<Box<dyn Workflow>> {
     if !plan.reads_in_transactions() {
         return None;

@@ -20,8 +20,8 @@ impl Driver<'_> {
             && self.script.as_ref().is_some_and(|script| script.is_between_steps(now))
     }
 
-    /// Lets the script continue as far as it can. The faults end with the script. A backend polls this after every event,
-    /// with the messages that nodes have sent, if it knows them. `more` returns the steps that the head of a plan lacks.
+    /// Advances the script as far as possible, and heals the faults when it ends. A backend calls this after every event. `sent` counts the
+    /// messages that nodes have sent, if the backend knows them. `more` returns the steps that follow the head of the plan.
     pub fn play(&mut self, now: Nanos, sent: Option<Sent>, more: MoreSteps<'_>) {
         self.now = now;
         let Some(script) = self.script.as_mut().filter(|_| self.phase == Phase::Faults) else {
@@ -46,7 +46,7 @@ impl Driver<'_> {
         }
     }
 
-    /// The `run` of a fault `command` has failed. `how` is a clause, such as "for n1 it failed (exit status: 1)".
+    /// Reports that the `run` command of a `command` fault has failed. `how` is a clause, such as "for n1 it failed (exit status: 1)".
     pub fn command_failed(&mut self, fault: usize, how: &str, now: Nanos) {
         if let Some(script) = &mut self.script {
             script.command_failed(fault, how, now);
@@ -73,7 +73,7 @@ impl Driver<'_> {
             }
             Wish::Assign { client, operation, pause, avoid } => {
                 self.clients[client].session.avoid(avoid);
-                // The operation must still have the time to ask each node.
+                // Cap the pause between attempts, so that the operation still has time to ask each node.
                 let most = self.sessions.timeouts.attempt / u64::from(self.sessions.nodes);
                 self.clients[client].session.set_least_pause(pause.min(most));
                 self.clients[client].operations.to_mut().push(operation);

@@ -6,19 +6,19 @@ use chaos_plan::facts::probe::Stage;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// The bytes of a test's name that a line of progress shows.
+/// The maximum length, in bytes, of a test's name in a progress line.
 const LONGEST_NAME: usize = 60;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RunStatus {
     Booting,
     Baseline,
-    /// With the number of faults so far.
+    /// Faults are being injected; this many were attempted so far.
     Faults(u64),
     Awaiting(Stage),
     Drill,
     Commands,
-    /// The test of `chaos test` that runs.
+    /// The name of the test that `chaos test` is running.
     Test(ArrayString<LONGEST_NAME>),
 }
 
@@ -29,7 +29,7 @@ impl RunStatus {
         RunStatus::Test(shown.unwrap_or_default())
     }
 
-    /// A test command has none of the phases of a cluster.
+    /// The status to show if the target is a test command, to which the phases of a cluster do not apply.
     #[must_use]
     pub fn of_test_command(self) -> RunStatus {
         if matches!(self, RunStatus::Test(_)) { self } else { RunStatus::Commands }

@@ -1,9 +1,10 @@
-//! Which operations work at which node: before the faults, and again after them.
+//! The survey: which operations succeed at which node, before the faults and again after them.
 //!
-//! A *pass* tries each operation at each node, several times in a row. The baseline is the pass at which the results have
-//! settled. After the faults, passes repeat until each operation succeeds at as many nodes as then, and as often in a row.
+//! A *trial* sends one operation to one node several times in a row, and a *pass* has a trial for each
+//! operation and node. The baseline is the pass at which the results have stopped changing. After the faults,
+//! passes repeat until each operation succeeds at as many nodes as in the baseline, and as often in a row.
 //!
-//! A server may fail some requests without any fault. Its longest streak is then chance, so only its shortest is demanded.
+//! A server may fail some requests without any fault. Its longest streak of successes is then chance, so only its shortest is required.
 
 use super::Pace;
 use chaos_checker::EventType;
@@ -25,9 +26,9 @@ type Pass = BTreeMap<Probe, Vec<Sample>>;
 
 pub(super) struct Survey<'a> {
     plan: &'a Plan,
-    /// The trials of a pass: writes first, so that reads can show them.
+    /// The node and operation of each trial of a pass. Writes come first, so that the reads can return their values.
     trials: Vec<(NodeId, &'static Operation)>,
-    /// The write that reads can show.
+    /// The write operation whose values later reads must return, if the survey includes it.
     probe: Option<behaviour::Probe>,
     values: Values,
     rng: Rng,
@@ -37,8 +38,8 @@ pub(super) struct Survey<'a> {
     is_flaky: bool,
     /// The operations that have succeeded at each node in the baseline.
     served: BTreeSet<(NodeId, &'static str)>,
-    /// The declared refusals of the baseline by operation, and whether a node that serves it has sent them, as for an
-    /// empty stock. The others mark followers, so they are no success.
+    /// The refusals seen in the baseline that the workload declares, by operation and kind. True if a node that also served the operation
+    /// sent it, as for an empty stock; such a refusal counts as a success. The others come from followers, and count as failures.
     refusals: BTreeMap<(&'static str, String), bool>,
     round: Round,
     has_aged: bool,
@@ -47,33 +48,33 @@ pub(super) struct Survey<'a> {
     pub(super) has_response: bool,
 }
 
-/// The passes before the faults, or those after them.
+/// The state of a series of passes: either those before the faults, or those after them.
 #[derive(Default)]
 struct Round {
     began: Nanos,
     follows_faults: bool,
     /// Whether an error ends a trial at once, as in every second pass after the faults.
     tries_once: bool,
-    /// The first is under way.
+    /// The trials that remain in this pass; the first of them is running.
     queue: VecDeque<(NodeId, &'static Operation)>,
     streak: Streak,
     pass: Pass,
-    /// The number of writes so far, and up to the last that succeeded.
+    /// The number of writes attempted so far. `writes` is the value that this count had at the last successful write.
     attempts: u32,
     writes: u32,
-    /// The values of those that reads can show.
+    /// The values of the acknowledged probe writes, one of which a read must return.
     written: Vec<Value>,
-    /// The first value of a counter at each node. Its additions are all alike, so it shows them by growing.
+    /// The first value that each node returned for a counter. Increments are indistinguishable, so a larger value shows a new write.
     sums: BTreeMap<NodeId, i64>,
-    /// Whether the write was rightly refused, so that reads may have nothing new to show.
+    /// Whether the probe write got a refusal that the workload declares, so that reads may have no new value to return.
     was_refused: bool,
-    /// For each probe, the first pass that showed no loss.
+    /// For each probe, the samples of the first pass after the faults that was as good as the baseline.
     restored: Pass,
-    /// The trials that have had their whole streak. In further passes one success suffices.
+    /// The trials that have reached the required streak of successes. In further passes one success suffices for them.
     proven: BTreeSet<(&'static str, NodeId)>,
 }
 
-/// The requests of the present trial.
+/// The results of the current trial's requests so far.
 #[derive(Default)]
 struct Streak {
     /// The successes since the last failure.
@@ -81,17 +82,17 @@ struct Streak {
     longest: usize,
     failures: Vec<Outcome>,
     has_responded: bool,
-    /// Why a read that succeeded has not shown a new write.
+    /// The error message if a read succeeded, but returned none of the new writes.
     stale: Option<String>,
 }
 
 impl<'a> Survey<'a> {
-    /// None if the plan has no operations to try.
+    /// Returns None if the plan has no operations to try.
     pub(super) fn new(plan: &'a Plan, profile: &Profile, now: Nanos) -> Option<Survey<'a>> {
         let all = plan.baseline.operations.iter().filter_map(|f| profile.operation(f));
         let (reads, mut writes): (Vec<&Operation>, Vec<_>) = all.partition(|it| it.reads);
         let probe = Api::of(profile).probe;
-        // The others may remove its value.
+        // Repeat the probe write after the other writes, which may overwrite or remove its value.
         let shown = writes.iter().position(|it| probe.is_some_and(|probe| probe.write == it.f));
         writes.extend(shown.filter(|at| at + 1 < writes.len()).map(|at| writes[at]));
         let mut trials = Vec::new();
@@ -136,7 +137,7 @@ impl<'a> Survey<'a> {
         self.pass_began = now;
     }
 
-    /// Returns the first request of a further pass.
+    /// Begins another pass, and returns its first request.
     pub(super) fn begin_pass(&mut self, at: Nanos) -> Option<PlannedOperation> {
         (self.round.queue, self.round.pass) = (self.trials.clone().into(), Pass::new());
         (self.pass_began, self.round.tries_once) =
@@ -160,7 +161,7 @@ impl<'a> Survey<'a> {
     /// When the next pass before the faults begins. None if the baseline is complete.
     pub(super) fn next_baseline_pass(&mut self, now: Nanos) -> Option<Nanos> {
         let has_settled = self.has_settled(now);
-        // A crash may lose all recent writes, so those of the first pass must be old when the faults begin.
+        // A crash may lose all writes within the `may_lose` window, so wait until those of the first pass are older than that.
         if let Some(window) = self.plan.oracle.allowed_loss.and_then(AllowedLoss::window)
             && !std::mem::replace(&mut self.has_aged, true)
         {
@@ -170,10 +171,10 @@ impl<'a> Survey<'a> {
         (!has_settled).then(|| now + Pace::Request.pause(now - self.round.began))
     }
 
-    /// Takes the pass as the baseline. Returns whether another one would add nothing.
+    /// Stores the finished pass as the baseline. Returns whether the results are stable, so that no further pass is needed.
     fn has_settled(&mut self, now: Nanos) -> bool {
         let previous = std::mem::replace(&mut self.baseline, self.round.pass.clone());
-        // A node or an operation may stop working during the baseline, which must not excuse it.
+        // Keep the earlier, better result if a node or an operation stopped working during the baseline, so that it is still required.
         for (probe, earlier) in &previous {
             let (then, count) = (successes(&previous, probe), successes(&self.baseline, probe));
             if count < then && (count == 0 || *probe == Probe::Responds) {
@@ -197,7 +198,7 @@ impl<'a> Survey<'a> {
     pub(super) fn is_restored(&mut self) -> bool {
         let Round { pass, restored, .. } = &mut self.round;
         for (probe, before) in &self.baseline {
-            // A pass may have no occasion for a follow-up.
+            // A probe may be missing from a pass if no operation led to its follow-up, such as an `ack`.
             let after = pass.get(probe).map_or(&[][..], |samples| samples);
             if lost(before, after).is_empty() {
                 restored.entry(probe.clone()).or_insert_with(|| after.to_vec());
@@ -206,7 +207,7 @@ impl<'a> Survey<'a> {
         restored.len() == self.baseline.len()
     }
 
-    /// Takes the result of a request.
+    /// Records the result of a request of the current trial, and ends the trial once its outcome is clear.
     pub(super) fn record(&mut self, op: &Op, done: &Completion, status: Option<u16>) {
         let has_response = std::mem::take(&mut self.has_response);
         let Some(&(node, operation)) = self.round.queue.front() else { return };
@@ -259,8 +260,8 @@ impl<'a> Survey<'a> {
                 false => Outcome::Fails(reason),
             });
         }
-        // One error response gets a second try. Equal passes could otherwise fall into step with a server that refuses every
-        // tenth request.
+        // A trial normally tolerates one error response. Otherwise identical passes could always hit the same
+        // refusal of a server that refuses, say, every tenth request.
         let tolerated = match self.is_flaky && has_response {
             true => FLAKY_ERRORS,
             false => usize::from(streak.has_responded && !*tries_once),
@@ -273,7 +274,7 @@ impl<'a> Survey<'a> {
         }
     }
 
-    /// Takes the result of an operation that only follows another, such as `ack` or `release`.
+    /// Records the result of an operation that only follows another, such as `ack` or `release`.
     pub(super) fn record_follow_up(&mut self, op: &Op, done: &Completion, status: Option<u16>) {
         let has_response = std::mem::take(&mut self.has_response);
         if self.plan.baseline.operations.contains(&op.f) {
@@ -288,7 +289,7 @@ impl<'a> Survey<'a> {
             _ if has_response => Outcome::of_error(self.plan, &reason, status),
             _ => Outcome::Fails(reason),
         };
-        // Any node will do, so the pass has one sample, which works if any request did.
+        // A follow-up may succeed at any node, so the pass keeps one sample for it, which is a success if any request succeeded.
         let probe = Probe::Succeeds(op.f.clone());
         if successes(&self.round.pass, &probe) == 0 {
             let before = self.baseline.get(&probe).and_then(|samples| samples.first());
@@ -311,7 +312,7 @@ impl<'a> Survey<'a> {
         let mut add = |probe: Probe, outcome: Outcome| {
             pass.entry(probe.clone()).or_default().push(Sample { probe, node, outcome });
         };
-        // Each further write to a silent node would cost a timeout.
+        // Skip the remaining writes to a node that did not respond, since each would cost a timeout.
         let is_skipped =
             |(at, next): &mut (NodeId, &Operation)| !has_responded && *at == node && !next.reads;
         let skipped = std::iter::from_fn(|| queue.pop_front_if(is_skipped).map(|(_, next)| next));
@@ -338,7 +339,7 @@ impl<'a> Survey<'a> {
         reads.filter(|sample| sample.works()).map(|sample| sample.node).collect()
     }
 
-    /// What works at a node before the faults, for its log.
+    /// Describes which operations succeed at a node before the faults, as a line for that node's log.
     pub(super) fn baseline_of(&self, node: NodeId) -> String {
         let describe = |(probe, trials): (&Probe, &Vec<Sample>)| {
             let Probe::Succeeds(f) = probe else { return None };
@@ -361,8 +362,8 @@ impl<'a> Survey<'a> {
     }
 }
 
-/// The status or the pattern by which the workload declares a refusal. A server that has sold its stock refuses
-/// orders, and works.
+/// The HTTP status or regular expression that matches this failure, if the workload declares it as a
+/// legitimate refusal. For example, a server that has sold its stock refuses orders, and is healthy.
 pub(super) fn declared_refusal(
     plan: &Plan,
     done: &Completion,
@@ -383,7 +384,7 @@ fn successes(pass: &Pass, probe: &Probe) -> usize {
     pass.get(probe).into_iter().flatten().filter(|sample| sample.works()).count()
 }
 
-/// How often an operation must succeed in a row. The node that clients talk to may balance the load over all others.
+/// How often an operation must succeed in a row: at least once per backend node, since clients may talk to a load balancer.
 fn streak_length(plan: &Plan) -> usize {
     // A queue may lose a first message on a connection that the faults have broken.
     let least = if plan.oracle.allowed_loss == Some(AllowedLoss::Messages) { 5 } else { 1 };

@@ -1,6 +1,6 @@
-//! What chaos did not understand is no evidence against the server.
+//! Detects responses that chaos cannot interpret. They show an error in the workload or client program, not in the server.
 //!
-//! A result of the wrong type ends the run, and so does a rule that explains no response of the baseline.
+//! The run ends as inconclusive if a result has the wrong type, or if an operation's rule matches none of its baseline responses.
 
 use super::{Command, Driver, Phase};
 use chaos_client::Attempt;
@@ -10,9 +10,9 @@ use std::collections::BTreeMap;
 
 #[derive(Default)]
 pub(super) struct Understanding {
-    /// For the operations of the baseline, a response that no rule explains. None once they have had an outcome.
+    /// For each operation of the baseline, a response that no rule matches. None once a response to that operation was understood.
     unexplained: BTreeMap<String, Option<String>>,
-    /// For each operation that returns whether it happened, whether the client program says yes with null.
+    /// For each operation with a boolean result, whether the client program reports success as null instead of true.
     confirms_with_null: BTreeMap<String, bool>,
 }
 
@@ -25,10 +25,10 @@ impl Understanding {
         ))
     }
 
-    /// The type that a result must have, unless it has it.
+    /// Describes the type that the result should have, or returns None if the result has that type.
     fn expected_type(&mut self, f: &str, returns: Returns, result: &Value) -> Option<&'static str> {
         let (fits, name) = match (returns, result) {
-            // A program may acknowledge with null, and refuse with `fail`. Beside true, null would mean the opposite.
+            // A program may report success as null or as true, but not both: if it also returns true, its null would mean false.
             (Returns::Whether, Value::Nil | Value::Bool(true)) => {
                 let is_null = *result == Value::Nil;
                 (
@@ -57,7 +57,7 @@ impl Understanding {
 }
 
 impl Driver<'_> {
-    /// Returns the attempt as the history must have it.
+    /// Checks that a response can be interpreted, and returns the attempt to record. A result of the wrong type becomes `Unexplained`.
     pub(super) fn understand(&mut self, client: usize, attempt: Attempt) -> Attempt {
         let (Some(_), Some(op)) = (self.plan.target.server(), self.clients[client].sending())
         else {
@@ -78,7 +78,7 @@ impl Driver<'_> {
             self.commands.push_back(Command::GiveUp(reason.clone()));
             return Attempt::Unexplained(reason);
         }
-        // Other errors may be refusals that the rules leave out. A lock without contention has no reason for one.
+        // An unmatched response counts only if it is 2xx or concerns an uncontended lock. Others may be refusals that the rules omit.
         let is_success = self.status.is_some_and(|status| (200..300).contains(&status));
         match &attempt {
             _ if self.phase != Phase::Baseline => {}

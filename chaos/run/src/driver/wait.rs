@@ -1,9 +1,9 @@
-//! The one wait: how often a stage of the recovery is tried, and until when.
+//! Deadlines and retries for all stages of the recovery, such as the final reads, the drain and the health checks.
 //!
-//! A stage only says whether something is still pending. It has a usual time, which follows from `recovery`.
+//! A stage only reports whether something is still pending. Its *usual time* derives from the workload's `recovery`.
 //!
-//! * If the workload states that time, it is a deadline. It does not run while load from outside the run keeps the
-//!   cluster waiting, so a cluster that misses it has had its whole time.
+//! * If the workload states that time, it is a deadline. Its clock stops while load from outside the run keeps the
+//!   cluster waiting for a CPU, so a cluster that misses the deadline has had its whole time.
 //! * Otherwise the stage continues in [overtime](Overtime), for at least twice the longest outage: a backoff that
 //!   doubles can pause for as long as the outage has lasted. An exact run then advances the date by a day, so that
 //!   leases end, and waits again.
@@ -21,10 +21,10 @@ use chaos_property::FaultRecord;
 
 pub const DAY: Nanos = Nanos::from_secs(24 * 3600);
 
-/// What one attempt of a stage costs.
+/// The cost of one attempt of a stage, which determines the pause between attempts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Pace {
-    /// A look at the nodes' state.
+    /// A check of the nodes' state, without client requests.
     Poll,
     /// A few requests.
     Request,
@@ -33,7 +33,7 @@ pub enum Pace {
 }
 
 impl Pace {
-    /// A fraction of the wait so far, which is also the error of a time to recover.
+    /// The pause before the next attempt: a fraction of the time waited so far. It bounds the error of a measured recovery time.
     pub fn pause(self, waited: Nanos) -> Nanos {
         let (fraction, least, most) = match self {
             // With longer pauses, the traffic of a worker would not count as sustained.
@@ -45,7 +45,7 @@ impl Pace {
     }
 }
 
-/// A run that is in overtime.
+/// A stage that has exceeded its usual time, and how long the run has waited since the last fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Overdue {
     pub stage: Stage,
@@ -59,14 +59,14 @@ pub struct Stall {
     pub longest: Nanos,
 }
 
-/// A run advances the date at most once after its faults, and once after each death of the drill.
+/// Whether the nodes' date may still jump, so that leases expire. It jumps at most once after the faults, and once per kill of the drill.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Date {
     Fixed,
     MayAdvance,
-    /// At this time, for the present stage.
+    /// The date was advanced at this time, during the current stage.
     Advanced(Nanos),
-    /// At this time, for an earlier stage.
+    /// The date was advanced at this time, during an earlier stage.
     AdvancedBefore(Nanos),
 }
 
@@ -75,13 +75,14 @@ pub(super) struct Wait {
     stage: Stage,
     /// When the last fault ended, or a node of the drill died.
     pub(super) since: Nanos,
-    /// The end of the stage's usual time. It is the maximum between stages.
+    /// The end of the current stage's usual time. It is `Nanos::MAX` between stages.
     pub(super) usual: Nanos,
-    /// The length of the whole wait. It is zero without overtime, and once waiting is pointless.
+    /// The length of the whole wait including overtime, counted from `since`. Zero if there is no overtime,
+    /// or waiting has become pointless.
     pub(super) overtime: Nanos,
     is_stated: bool,
     date: Date,
-    /// The time that does not count towards a stated deadline, and since when it is measured.
+    /// The time spent waiting for a CPU since `stalled_since`. It extends a stated deadline.
     stalled: Nanos,
     stalled_since: Nanos,
     /// The last stage whose overtime was recorded.
@@ -130,7 +131,7 @@ impl Wait {
         self.continue_with(stage);
     }
 
-    /// Begins a stage that shares its time with the last.
+    /// Begins a stage that shares its deadline with the previous stage.
     pub(super) fn continue_with(&mut self, stage: Stage) {
         self.stage = stage;
         if let Date::Advanced(time) = self.date {
@@ -145,19 +146,19 @@ impl Wait {
         }
     }
 
-    /// Short stalls add up. One beyond `tolerated` causes timeouts and elections, so the cluster gets its whole time again.
+    /// Extends the deadline by a wait for a CPU. A long stall causes timeouts and elections, so it gives the cluster its whole time again.
     pub(super) fn add_stall(&mut self, stall: Stall, tolerated: Nanos, now: Nanos) {
         let elapsed = now.saturating_sub(self.stalled_since).min(Overtime::LIMIT);
         let is_long = stall.longest > tolerated.min(Self::LONG_STALL);
         self.stalled = if is_long { elapsed } else { elapsed.min(self.stalled + stall.total) };
     }
 
-    /// A drain also continues after a stated deadline, to distinguish late work from lost work.
+    /// Whether the stage continues past its usual time. A drain does so even after a stated deadline, to tell late work from lost work.
     fn has_overtime(&self) -> bool {
         self.overtime > Nanos::ZERO && (!self.is_stated || self.stage == Stage::Drain)
     }
 
-    /// The length of the wait after the date was advanced. It only has to outlast the timer that looks at the leases.
+    /// The length of the wait after the date was advanced. It only has to outlast the periodic timer that expires leases.
     fn second_wait(&self) -> Nanos {
         self.overtime.min(Overtime::LIMIT)
     }
@@ -167,7 +168,7 @@ impl Wait {
         if matches!(self.date, Date::Advanced(_)) { self.second_wait() } else { self.overtime }
     }
 
-    /// When the present wait is over. A second one may follow.
+    /// When the current wait ends. A second wait may follow, after the date is advanced.
     pub(super) fn limit(&self) -> Nanos {
         let first = self.usual.max(self.since + self.overtime);
         match self.date {
@@ -201,7 +202,7 @@ impl Wait {
 }
 
 impl Driver<'_> {
-    /// What the run waits for, if it is in overtime.
+    /// The stage that the run is waiting for, if it is in overtime.
     pub fn overdue(&self, now: Nanos) -> Option<Overdue> {
         self.wait.overdue(now).filter(|overdue| self.wait.noted == Some(overdue.stage))
     }
@@ -212,12 +213,12 @@ impl Driver<'_> {
         self.wait.add_stall(stall, tolerated, self.now);
     }
 
-    /// From now on only the usual times apply.
+    /// Disables overtime, so that each remaining stage gets only its usual time.
     pub fn end_overtime(&mut self) {
         self.wait.overtime = Nanos::ZERO;
     }
 
-    /// The time that the workload allows for a stage which begins now.
+    /// The end of the time that the workload allows for a stage which begins now.
     pub(super) fn usual_end(&self) -> Nanos {
         self.now + self.plan.oracle.settle + self.plan.time_to_recover()
     }
@@ -228,7 +229,7 @@ impl Driver<'_> {
         if self.wait.noted.replace(stage) != Some(stage) {
             self.record(Note::Overdue(stage));
         }
-        // A last test command needs a cluster that has had its whole time.
+        // A final test command needs a cluster that has had its whole time to recover, so such a run never stops waiting early.
         let has_command = self.plan.load.template.as_ref().is_some_and(Template::has_ending);
         if self.now >= self.wait.next_check
             && self.plan.schedule.wait.ends_at_violation
@@ -239,14 +240,14 @@ impl Driver<'_> {
         }
     }
 
-    /// No wait can repair the violation of this property.
+    /// Ends the overtime, because this property is already violated and waiting longer cannot change that.
     pub(super) fn stop_waiting(&mut self, violated: Property) {
         self.record(Note::Decided(violated));
         self.end_overtime();
     }
 
-    /// Takes an attempt that began at this time and left something pending. Returns when to try again, or None if the
-    /// stage has failed. The samples are recorded when the wait is over.
+    /// Handles an attempt that began at `began` and left something pending. Returns when to try again, or
+    /// None if the stage has failed. The samples are recorded when the wait is over.
     pub(super) fn retry(
         &mut self,
         pace: Pace,
@@ -263,8 +264,8 @@ impl Driver<'_> {
         self.advance_date().then_some(self.now)
     }
 
-    /// Records a stage, unless it is still pending after the date was advanced. An expired session would then replace the
-    /// true error.
+    /// Records the samples of a stage, unless the stage is still pending after the date was advanced. Errors
+    /// about expired sessions would then hide the original error.
     pub(super) fn record_samples(&mut self, samples: Samples) {
         if matches!(self.wait.date, Date::Advanced(_)) {
             return;
@@ -275,7 +276,7 @@ impl Driver<'_> {
         self.record(samples);
     }
 
-    /// Begins the second wait, if there is one.
+    /// Advances the nodes' date and begins the second wait, if the stage may do so. Returns whether it did.
     pub(super) fn advance_date(&mut self) -> bool {
         let advances = self.wait.date == Date::MayAdvance && self.wait.has_overtime();
         if advances {
@@ -288,7 +289,7 @@ impl Driver<'_> {
         advances
     }
 
-    /// Nothing is pending in the present stage. Records what that took beyond its time.
+    /// Marks the current stage as passed, and records whether it needed an extended deadline or a jump of the date.
     pub(super) fn pass_stage(&mut self) {
         let Wait { usual, stalled, is_stated, date, .. } = self.wait;
         if is_stated && self.now > usual && stalled > Nanos::ZERO && self.wait.stage != Stage::Drain

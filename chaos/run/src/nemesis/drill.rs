@@ -1,9 +1,9 @@
-//! The drill: when all faults are over and the cluster serves again, nodes die one after the other, until
-//! only as many are left as the system needs. After each death, the cluster must serve again.
+//! The drill: when all faults are healed and the cluster serves again, nodes are killed one after the other,
+//! until only as many are left as the system needs. After each kill, the cluster must serve again.
 //!
-//! A node that hears no votes or stores no entries is not missed while the others suffice. In the drill,
-//! each node that is left is needed. In some runs the leaders die, so that the others must elect one. In
-//! other runs followers die, so that their leader depends on each of the others.
+//! A node that has silently stopped voting or storing entries goes unnoticed while the others form a quorum.
+//! In the drill, every remaining node is needed. Some runs kill the leaders, so that the others must elect
+//! one. Other runs kill followers, so that the leader depends on each of the rest.
 //!
 //! A *silent* drill pauses or isolates its victims instead, and lets them return at its end.
 
@@ -14,7 +14,7 @@ use chaos_plan::faults::{NodeSpec, Order, View};
 use chaos_plan::plan::{LastPart, Plan, Silence};
 use std::collections::VecDeque;
 
-/// The deaths to come.
+/// The state of the drill: its remaining victims, or the remaining majorities of a tour.
 #[derive(Debug)]
 pub(super) struct Drill {
     victims: VecDeque<NodeSpec>,
@@ -23,7 +23,7 @@ pub(super) struct Drill {
     others: Vec<NodeId>,
     rng: Rng,
     silence: Option<Silence>,
-    /// The victims of a silent drill so far.
+    /// The nodes that a silent drill has paused or isolated so far.
     silenced: Vec<NodeId>,
 }
 
@@ -61,10 +61,10 @@ impl Drill {
         self.victims = victims.iter().copied().collect();
     }
 
-    /// The next node to die: if the plan does not name the leader, any other one.
+    /// Chooses the next victim. It is a follower, unless the plan asks for the leader or names a node.
     fn next(&mut self, leader: Option<NodeId>) -> Option<NodeId> {
         let rule = self.victims.pop_front()?;
-        // It may be a replica that no client talks to.
+        // The plan may name a replica that no client talks to, which is not in `alive`.
         if let NodeSpec::Node(node) = rule
             && self.others.contains(&node)
         {
@@ -82,12 +82,12 @@ impl Drill {
 }
 
 impl Nemesis {
-    /// Whether a death or a turn of the tour is still to come.
+    /// Whether the drill has a victim left, or the tour a majority.
     pub fn has_drill(&self) -> bool {
         !(self.drill.victims.is_empty() && self.drill.tour.is_empty())
     }
 
-    /// The victims of a silent drill, which would only keep a client waiting.
+    /// The nodes that a silent drill has paused or isolated. A request to them would only time out.
     pub fn silenced(&self) -> Vec<NodeId> {
         self.drill.silenced.clone()
     }
@@ -98,7 +98,7 @@ impl Nemesis {
         nodes.filter(|node| !alive.contains(node) && !others.contains(node)).collect()
     }
 
-    /// Lets those nodes return.
+    /// Heals the victims of a silent drill. Killed victims of an ordinary drill stay down.
     pub fn end_drill(&mut self, now: Nanos) -> Vec<Order> {
         if std::mem::take(&mut self.drill.silenced).is_empty() {
             Vec::new()
@@ -107,8 +107,8 @@ impl Nemesis {
         }
     }
 
-    /// The cluster serves again. Lets the next node die, or takes the next turn of the tour.
-    /// No order means that the drill is over.
+    /// Takes the next step once the cluster serves again: kills or silences the next victim, or moves the
+    /// tour to its next majority. Returns no orders if the drill is over.
     pub fn drill(&mut self, now: Nanos, view: &View) -> Vec<Order> {
         if self.is_cancelled {
             return Vec::new();

@@ -1,17 +1,17 @@
-//! The nemesis strikes with the faults of a plan, at their times, and ends them.
+//! The nemesis injects the faults of a plan at their times, and heals them.
 //!
-//! It is pure. A world asks for the time of its next action ([`Nemesis::next`]), calls
-//! [`Nemesis::act`] at that time, and carries out the returned [`Order`]s. It also reports what nodes
-//! observe ([`Nemesis::saw`]), because a fault may wait for an event.
+//! It does no I/O. Its caller asks for the time of the next action ([`Nemesis::next`]), calls
+//! [`Nemesis::act`] at that time, and has the backend execute the returned [`Order`]s. The caller also
+//! reports what nodes observe ([`Nemesis::saw`]), because a fault may wait for an event.
 //!
-//! Each fault has a record: *attempted* when its time has come, *applied* when it struck a node, and
-//! *ended*. The world adds the *effect*: the proof that the fault made a difference.
+//! Each fault has a record of when it was *attempted* (due), *applied* (injected into a node) and *ended*.
+//! The backend adds the *effect*: evidence that the fault made a difference.
 //!
 //! Faults overlap. A node stays down until every fault that killed it is over. A node that one fault
 //! paused and another one killed starts when the kill is over.
 //!
-//! A graceful shutdown and a command take time. Such a fault ends only when the world has reported that
-//! ([`Nemesis::executed`]).
+//! A graceful shutdown and a command take time. Such a fault ends only when the backend has reported its
+//! completion ([`Nemesis::executed`]).
 
 mod delays;
 mod drill;
@@ -30,7 +30,7 @@ use chaos_property::FaultRecord;
 use drill::Drill;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What nodes report for each entry of their logs. That is most of a trace.
+/// The observations that nodes report for each entry of their replicated log. They make up most of a trace.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum LogStep {
     Appended,
@@ -56,25 +56,25 @@ impl LogStep {
 #[derive(Debug)]
 pub struct Nemesis {
     nodes: Vec<NodeId>,
-    /// Its roles may spare some nodes.
+    /// The user's server, whose roles may exclude some nodes from some kinds of fault.
     server: Option<ServerPlan>,
     limits: Limits,
     faults: Vec<PlannedFault>,
-    /// Future steps, the latest first.
+    /// The scheduled steps, latest first, so that the next one is popped from the end.
     agenda: Vec<Step>,
     /// Faults that wait for an event, each with the event's name.
     waiting: Vec<(usize, String)>,
-    /// The nodes that reported the events for which faults waited.
+    /// For each fault that an event triggered, the node that reported the event.
     reporters: BTreeMap<usize, NodeId>,
-    /// The names of all events so far, if a fault may have to pick one.
+    /// The names of all events seen so far. None if no fault needs to pick a random one.
     events: Option<Vec<String>>,
-    /// By [`LogStep`]. False is always safe.
+    /// For each [`LogStep`], whether its observations can be skipped. This is an optimization, so false is always safe.
     ignored: [bool; 3],
-    /// When faults were injected whose lengths a later part brings.
+    /// The injection times of faults whose durations are not known yet, because they come in a later part of the plan.
     open_ended: BTreeMap<usize, Nanos>,
-    /// Faults whose time is over, and that wait for the world.
+    /// The faults that are due to end, but whose shutdown or command the backend has not finished.
     overdue: BTreeSet<usize>,
-    /// No fault begins any more.
+    /// Whether all faults that have not begun are dropped.
     is_cancelled: bool,
     /// Faults are skipped before this time.
     quiet_until: Nanos,
@@ -83,7 +83,7 @@ pub struct Nemesis {
     drill: Drill,
 }
 
-/// The next step of a fault. Ends sort before strikes of the same time.
+/// A scheduled action for one fault. At equal times, the end of a fault sorts before the injection of another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Step {
     at: Nanos,
@@ -94,14 +94,14 @@ struct Step {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Edge {
     End,
-    /// Its time has come. It strikes, or begins to wait for an event.
+    /// The fault's time has come: it is injected, or begins to wait for its event.
     Due,
-    /// The event has happened: it strikes.
+    /// The event that the fault waited for has happened, so the fault is injected.
     Strike,
 }
 
 impl Nemesis {
-    /// Times count from the moment when the cluster first serves.
+    /// Creates the nemesis of a plan. Its times count from the moment when the cluster first serves.
     pub fn new(plan: &Plan, limits: Limits) -> Nemesis {
         let picks = |fault: &PlannedFault| matches!(fault.when, Moment::AnyEvent { .. });
         Nemesis {
@@ -113,7 +113,7 @@ impl Nemesis {
         }
     }
 
-    /// For the faults of the boot. Times count from the moment when all nodes listen.
+    /// Creates a nemesis for the faults that are injected during the boot. Its times count from the moment when all nodes listen.
     pub fn of_startup(spec: &ClusterSpec, limits: Limits) -> Nemesis {
         let at_once =
             |fault: &PlannedFault| PlannedFault { when: Moment::Anytime, ..fault.clone() };
@@ -173,7 +173,7 @@ impl Nemesis {
         self.is_cancelled = true;
     }
 
-    /// The faults that it knows so far, by the index of their records.
+    /// The faults received so far. Fault records refer to a fault by its index here.
     pub fn faults(&self) -> &[PlannedFault] {
         &self.faults
     }
@@ -195,7 +195,7 @@ impl Nemesis {
                     self.record(step.fault, now, skipped);
                     orders.push(Order::Arm { fault: step.fault });
                 }
-                // A backend that has injected it replaces this record.
+                // Record a startup fault as skipped. A backend that injected it during the boot replaces this record.
                 Edge::Due if self.faults[step.fault].when == Moment::Startup => {
                     let kind = self.faults[step.fault].fault.kind();
                     let skipped =
@@ -226,8 +226,8 @@ impl Nemesis {
         });
     }
 
-    /// A node has reported an event. Schedules the faults that wait for it, each after its reflex.
-    /// Returns whether [`Nemesis::next`] may have changed.
+    /// Handles an event that a node has reported: schedules the faults that wait for it, each after its
+    /// `reflex` delay. Returns whether [`Nemesis::next`] may have changed.
     pub fn saw(&mut self, node: NodeId, observation: &Observation, now: Nanos) -> bool {
         if observation.is_passive() {
             return false;
@@ -261,7 +261,7 @@ impl Nemesis {
         !ready.is_empty()
     }
 
-    /// A thread is held at the point of an [`Order::Arm`].
+    /// Injects a fault now that a thread is suspended at the I/O point that its [`Order::Arm`] named.
     pub fn held(&mut self, fault: usize, now: Nanos, view: &View) -> Vec<Order> {
         let mut orders = Vec::new();
         if !self.is_cancelled && self.records.get(&fault).is_some_and(|it| it.ended.is_none()) {
@@ -281,7 +281,7 @@ impl Nemesis {
         orders
     }
 
-    /// Records a fault as skipped if it falls into a quiet period.
+    /// Records a fault as skipped if a program has requested a period without faults. Returns whether it was skipped.
     fn skips(&mut self, fault: usize, now: Nanos) -> bool {
         let is_quiet = now < self.quiet_until;
         if is_quiet {
@@ -305,7 +305,7 @@ impl Nemesis {
         orders
     }
 
-    /// The world has finished an [`Order::Terminate`], an [`Order::Run`] or an [`Order::Idle`].
+    /// Reports that the backend has finished an [`Order::Terminate`], an [`Order::Run`] or an [`Order::Idle`].
     pub fn executed(&mut self, fault: usize, node: NodeId, now: Nanos) -> Vec<Order> {
         let mut orders = Vec::new();
         self.done.executed(fault, node);
@@ -315,7 +315,7 @@ impl Nemesis {
         orders
     }
 
-    /// Whether a fault whose time is over still waits for the world.
+    /// Whether a fault that is due to end still waits for the backend to finish its shutdown or command.
     pub fn is_waiting(&self) -> bool {
         !self.overdue.is_empty()
     }
@@ -337,14 +337,14 @@ impl Nemesis {
             Moment::Election { .. } => Some(Observation::CANDIDATE.to_owned()),
             Moment::Leadership { .. } => Some(Observation::LEADER.to_owned()),
             Moment::Event { name, .. } => Some(name.clone()),
-            // A target that has reported nothing may never do so.
+            // A target that has reported no event may never do so. The fault then waits for none, and is injected at once.
             Moment::AnyEvent { .. } => {
                 Rng::stream(planned.draw, "event").pick(self.events.as_deref()?).cloned()
             }
         }
     }
 
-    /// The fault waits for its event. The record stays as it is if the event never happens.
+    /// Makes a fault wait for its event. It is recorded as skipped, and its injection replaces that record.
     fn wait(&mut self, fault: usize, event: String, now: Nanos) {
         let kind = self.faults[fault].fault.kind();
         let skipped = Struck::skipped(kind, &format!("waited in vain for the event `{event}`"));
@@ -395,7 +395,7 @@ impl Nemesis {
         self.records.entry(fault).and_modify(|record| record.cut = cut);
     }
 
-    /// Strikes with a fault that is not in the plan's schedule, and never ends it.
+    /// Injects a fault that is not in the plan's schedule, and schedules no end for it.
     fn add(&mut self, fault: Fault, now: Nanos) -> Vec<Order> {
         let (when, lasts) = (Moment::Anytime, Nanos::MAX);
         self.faults.push(PlannedFault { at: now, when, lasts, fault, draw: 0 });

@@ -1,4 +1,4 @@
-//! Executes plans.
+//! The interface to the backends that execute plans, which the code calls *worlds*.
 //!
 //! Campaigns, replays, shrinking and the search for mutants only know the trait [`World`].
 //! [`sim`] executes plans in virtual time. The tool also executes them on real processes.
@@ -20,10 +20,10 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-/// The files of the host that an exact run opened.
+/// The paths of the host's files that an exact run opened.
 pub type OpenedFiles = BTreeSet<PathBuf>;
 
-/// Executes plans.
+/// A backend that executes plans: the simulator, real processes in real time, or deterministic mode.
 pub trait World: Sync {
     fn kind(&self) -> WorldKind;
 
@@ -32,36 +32,36 @@ pub trait World: Sync {
         self.kind().name()
     }
 
-    /// What the user should know about this world on this machine.
+    /// A warning for the user about this backend on this machine, if there is one.
     fn warning(&self) -> Option<String> {
         None
     }
 
-    /// Why it starts fewer runs at once than usual, if it does.
+    /// Why the backend starts fewer parallel runs than usual, if it does.
     fn throttled(&self) -> Option<String> {
         None
     }
 
-    /// Why it can execute no more plans. From then on [`World::execute`] leaves batches unfinished.
+    /// Why the backend can execute no more plans, if it has failed. From then on [`World::execute`] leaves batches unfinished.
     fn breakdown(&self) -> Option<String> {
         None
     }
 
-    /// The most plans that are executed at once.
+    /// The maximum number of plans that are executed in parallel.
     fn jobs(&self) -> usize;
 
-    /// Writes into a plan what this world would otherwise derive from it, so that it stays when the plan changes.
+    /// Stores in the plan the settings that this backend would otherwise derive from it, so that editing the plan does not change them.
     fn complete(&self, plan: Plan) -> Plan {
         plan
     }
 
-    /// Boots the cluster of a plan for later runs, and returns a deterministic measure of what that took. None if runs
-    /// cannot share boots, or if the cluster does not serve.
+    /// Boots the cluster of a plan so that later runs can share the boot, and returns a deterministic measure
+    /// of its cost. None if runs cannot share boots, or if the cluster does not serve.
     fn boot_work(&self, _plan: &Plan, _stop: &dyn Fn() -> bool) -> Option<u64> {
         None
     }
 
-    /// The same, with its progress.
+    /// Like `boot_work`, but reports its progress to `show`.
     #[doc(hidden)]
     fn boot_shown(
         &self,
@@ -75,10 +75,10 @@ pub trait World: Sync {
     /// Executes the plans of a batch, several at once, and returns when all have ended.
     fn execute(&self, batch: &dyn Batch);
 
-    /// Returns the execution as it is saved: the simulator adds the messages between nodes.
+    /// Completes an execution for saving. The simulator adds the messages between nodes.
     fn record(&self, plan: &Plan, execution: Recorded) -> Recorded;
 
-    /// The same, but gives up what takes long when `stop` says so.
+    /// Like `record`, but abandons slow work once `stop` returns true.
     fn record_unless(
         &self,
         plan: &Plan,
@@ -88,7 +88,7 @@ pub trait World: Sync {
         self.record(plan, execution)
     }
 
-    /// The same, with the progress of a second execution.
+    /// Like `record_unless`, but reports its progress to `show` if it has to execute the plan again.
     #[doc(hidden)]
     fn record_shown(
         &self,
@@ -100,7 +100,7 @@ pub trait World: Sync {
         self.record_unless(plan, execution, stop)
     }
 
-    /// The same without a second execution, given the files from [`Batch::ended_with_files`].
+    /// Like `record`, but does not execute the plan again, because it gets the opened files from [`Batch::ended_with_files`].
     fn record_once(&self, plan: &Plan, execution: Recorded, _opened: OpenedFiles) -> Recorded {
         self.record(plan, execution)
     }
@@ -108,40 +108,40 @@ pub trait World: Sync {
 
 /// Plans to execute, and what to do with their executions.
 pub trait Batch: Sync {
-    /// The next plan, and a number to identify it. After `None` a world asks again whenever an execution is over.
+    /// The next plan, and a number that identifies it. After `None` a backend asks again whenever an execution ends.
     fn next(&self) -> Option<(usize, Plan)>;
 
-    /// Whether it is a run of a campaign, and not a trial.
+    /// Whether this execution is a run of a campaign, and not a trial such as a control or a shrinking attempt.
     fn is_run(&self, _number: usize) -> bool {
         false
     }
 
-    /// Whether other plans are known to have the boot of this one, so that a snapshot pays from its first use.
+    /// Whether other plans are known to share this plan's boot, so that a snapshot of the boot is worth taking at once.
     fn shares_boot(&self, _number: usize, _plan: &Plan) -> bool {
         false
     }
 
-    /// Whether this execution will be saved even if it is valid, so that [`Batch::ended_with_files`] spares a second one.
+    /// Whether this execution will be saved even if it is valid. [`Batch::ended_with_files`] then avoids executing it again.
     fn wants_files(&self, _number: usize, _plan: &Plan, _execution: &Recorded) -> bool {
         false
     }
 
-    /// Whether an execution is no longer needed. A world asks often while it executes the plan.
+    /// Whether an execution is no longer needed. A backend polls this while it executes the plan.
     fn is_cancelled(&self, number: usize) -> bool;
 
-    /// Whether a run in overtime should go on. Only real time is costly enough that its world asks, and it does so often.
-    /// It drops the plan when the run is over.
+    /// Whether a run that has exceeded its usual recovery time should keep waiting. Only the real-time
+    /// backend polls this, since only there is waiting costly. The backend drops the `Arc` when the run ends.
     fn keeps_waiting(&self, _plan: &Arc<Plan>, _overdue: Overdue) -> bool {
         true
     }
 
-    /// An exact run has reached this time of its plan.
+    /// Reports that an exact run has reached this time of its plan.
     fn reached(&self, _number: usize, _plan: &Plan, _time: Nanos) {}
 
-    /// What an exact run is doing, and the virtual time since its machine booted.
+    /// Reports what an exact run is doing, and the virtual time since its guest booted.
     fn is_at(&self, _number: usize, _plan: &Plan, _status: RunStatus, _time: Nanos) {}
 
-    /// Receives an execution, unless it was cancelled. May take long: others go on meanwhile.
+    /// Receives a finished execution, unless it was cancelled. This may block: other executions continue meanwhile.
     fn ended(&self, number: usize, plan: Plan, execution: Recorded);
 
     /// Replaces [`Batch::ended`] if the world knows which files the execution opened.
