@@ -1,8 +1,8 @@
-//! Decides whether the failures of a run are findings that its workload accepts.
+//! Decides whether the failures of a run are known findings, which its workload accepts.
 //!
-//! A failure is accepted if it occurs with only the faults of such a finding, and does not occur in a control without
-//! them. Whatever else those trials show is [new](super::examine). A campaign repeats them only now and then for failures
-//! with the same suspects, or with fewer.
+//! A failure is accepted if it occurs with only the faults of such a finding, and does not occur in a control without them. Any
+//! other failure in those trials is [new](super::examine). Once a failure is accepted, a campaign repeats the trials only
+//! occasionally for later failures that followed the same classes of faults, or fewer.
 
 use super::lab::{Lab, Purpose};
 use super::needs::with_fewer_faults;
@@ -13,14 +13,14 @@ use crate::finding::needs::{Needs, without};
 use crate::finding::{Case, Failure, Id};
 use crate::plan::Plan;
 
-/// So many schedules may be needed until a failure occurs again with only the accepted faults.
+/// The maximum number of schedules in which to try to reproduce a failure with only the faults of an accepted finding.
 const SCHEDULES: usize = 8;
 
-/// Marks the failures that are accepted. Returns the doubts that remain about them.
+/// Marks the failures that trials show to be accepted findings. Returns a warning for each acceptance that remains uncertain.
 pub(super) async fn accept(lab: &Lab, case: &mut Case) -> Vec<Diagnostic> {
     let (accepted, mut diagnostics) = (&lab.context.accepted, Vec::new());
     accept_known(lab, case);
-    // Several failures often share one.
+    // The controls executed so far. Several failures often need the same control.
     let mut controls: Vec<(Plan, Option<Case>)> = Vec::new();
     for index in 0..case.failures.len() {
         let failure = case.failures[index].clone();
@@ -65,7 +65,7 @@ pub(super) async fn accept(lab: &Lab, case: &mut Case) -> Vec<Diagnostic> {
     diagnostics
 }
 
-/// Marks the failures whose suspects the trials of an earlier run have already cleared.
+/// Marks failures as accepted without new trials, if an earlier run's trials have accepted the same symptom with these faults.
 pub(super) fn accept_known(lab: &Lab, case: &mut Case) {
     for probe in lab.skipped() {
         let Probe::Acceptance { suspected, finding } = probe else { continue };
@@ -82,7 +82,7 @@ fn restricted(case: &Case, failure: &Failure, kept: &Needs) -> Plan {
     on_behalf_of(&case.plan, "fewer faults", case.restricted(failure, kept))
 }
 
-/// The failure in an execution that has only the faults of one of these findings.
+/// Reruns the case with only the faults that each candidate finding needs. Returns the failure if a trial reproduces a candidate.
 async fn shown_by(
     lab: &Lab,
     case: &Case,

@@ -1,6 +1,6 @@
-//! A finding that also occurs with one client and without faults is probably a wrong description of the program.
+//! Reruns a failure with one client and without faults. If it still occurs, the workload probably describes the program wrongly.
 //!
-//! [`check::control`](crate::check::control) makes the plan, and reads the cause from its history. The verdict stays.
+//! [`check::control`](crate::check::control) builds the plan and diagnoses the cause. The run's verdict does not change.
 
 use super::excuses::{first_loss, load_of};
 use super::lab::{Lab, Purpose};

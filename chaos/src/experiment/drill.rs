@@ -1,8 +1,8 @@
-//! What survives a dead peer must survive a silent one, and a dead leader must be replaced.
+//! Drills: trials that check that a cluster which survives a dead peer also survives a silent one, and that it replaces a dead leader.
 //!
-//! A fault ends before anybody knows whether a cluster that has stopped serving is late or stuck. So its victims get
-//! a drill of their own, which waits for the whole overtime. First a control kills them, because a system need not serve
-//! without them at all, unless its workload checks `availability`.
+//! If a cluster stops serving during a fault, the fault ends too soon to show whether its failover was slow or stuck. So a drill
+//! takes the same nodes away from a fresh cluster, and waits for the maximum time. First a control kills those nodes, because a
+//! system need not serve without them at all, unless its workload checks `availability`.
 //!
 //! If a fresh cluster survives both, earlier faults may have left another replica stuck. So the run is repeated, and ends
 //! with a drill that kills those victims.
@@ -27,21 +27,22 @@ use std::collections::BTreeSet;
 use std::ops::ControlFlow::{self, Break, Continue};
 use std::ops::Range;
 
-/// In real time each boot may choose another node that the cluster cannot do without, such as a permanent primary.
-/// So many controls all spare it with a probability below e^-6.
+/// The number of controls per replica in real time, where each boot may choose a different indispensable node, such as a permanent
+/// primary. The probability that no control kills that node is below e^-6.
 const CONTROLS_PER_NODE: usize = 6;
 
-/// A drill of a fresh cluster, for the nodes that were away when a run stopped serving.
+/// A drill on a fresh cluster, which takes away the nodes that were unreachable when a run stopped serving.
 struct Drill {
     plan: Plan,
     victims: Vec<NodeId>,
-    /// The number of nodes in their role.
+    /// The number of nodes that have the same role as the victims.
     replicas: u16,
-    /// How long the run has waited.
+    /// How long the original run waited for the cluster to serve.
     waited: Nanos,
 }
 
-/// A drill is [kept](Lab::kept) if it fails. Returns the reason if one was inconclusive.
+/// Runs a drill if the cluster stopped serving during a fault. A failed drill is [kept](Lab::kept) as a failure of the run. Returns
+/// the reason if a drill was inconclusive.
 pub(super) async fn probe(lab: &Lab, run: &Case) -> Option<String> {
     let drill = drill(lab, run)?;
     let is_minority = drill.victims.len() <= NodeSpec::Minority.count(drill.replicas).into();
@@ -77,18 +78,18 @@ pub(super) async fn probe(lab: &Lab, run: &Case) -> Option<String> {
         Continue(())
     };
     let doubt = trials.await.break_value().flatten();
-    // A repetition says nothing about other runs.
+    // A repetition of this run says nothing about other runs, so they must not skip their own drill because of it.
     if doubt.is_none() && !is_repeated {
         lab.end_probe(probe, began);
     }
     doubt
 }
 
-/// Trials go on while they pass. One that is inconclusive ends them with its reason.
+/// Whether the next trial of a drill runs: `Continue` after a pass, or else `Break`, with a reason if the trial was inconclusive.
 type Next = ControlFlow<Option<String>>;
 
 impl Drill {
-    /// Its plan without checks, and without most of what differs between the runs of one boot.
+    /// The plan of the drill's control. It omits checks and most run-specific settings, so that runs can share its result.
     fn control(&self) -> Plan {
         let mut plan = self.plan.clone().with_checks(Vec::new()).edited(|new| {
             new.oracle.recovery = Nanos::from_secs(self.waited.as_millis().div_ceil(1000));
@@ -102,7 +103,7 @@ impl Drill {
     }
 }
 
-/// Whether a fresh cluster serves with these nodes dead.
+/// Runs the control of a drill, and continues only if a fresh cluster serves with `victims` killed.
 async fn control(lab: &Lab, drill: &Drill, victims: &[NodeSpec]) -> Next {
     let names_nodes = victims.iter().any(|victim| matches!(victim, NodeSpec::Node(_)));
     let is_random = names_nodes && !lab.context.world.is_deterministic();
@@ -118,8 +119,8 @@ async fn require(lab: &Lab, plan: Plan, count: usize, passes: fn(&Case) -> bool)
     }
 }
 
-/// Without clients, a silent leader may rightly keep a lock that is tied to its connection, so this drill kills it. One
-/// of two nodes may need the other for a quorum, unless it leads when it starts alone.
+/// The drill for a system that only elects a leader. It kills the leader, because a silent one may rightly keep a lock that is tied
+/// to its connection. If the survivors are no majority, a control first checks that they can elect a leader when they start alone.
 async fn replace_leader(lab: &Lab, drill: Drill, is_minority: bool) -> Next {
     if !is_minority {
         let kill = |victims: NodeSpec, among: Selection, name: &str| Act::Inject {
@@ -168,7 +169,7 @@ async fn replace_leader(lab: &Lab, drill: Drill, is_minority: bool) -> Next {
 
 async fn silence(lab: &Lab, mut plan: Plan) -> Next {
     execute(lab, plan.clone()).await?;
-    // The kernel gives up on an isolated peer in the end, but never on a paused one.
+    // Repeat the drill with a pause: TCP eventually times out on a partitioned peer, but never on a paused one, whose kernel still acks.
     let spares = |victim: &NodeSpec| matches!((victim, plan.target.server()), (NodeSpec::Node(node), Some(server)) if !server.exposes(*node, pause::KIND.name));
     if lab.context.may_pause
         && !plan.drill().iter().any(spares)
@@ -190,7 +191,8 @@ async fn execute(lab: &Lab, drill: Plan) -> Next {
     }))
 }
 
-/// The run with a drill that demands no more than its control. None unless generated steps on equal nodes have waited in vain.
+/// The plan of the run, with a drill of the same victims at its end. `None` unless a step of a generated script timed out, and all
+/// nodes have the same role.
 fn ending_with(Case { plan, execution, .. }: &Case, drill: &Drill) -> Option<Plan> {
     let has_waited =
         plan.has_generated_steps() && matches!(execution.script, Some(ScriptEnd::Failed(_)));
@@ -214,7 +216,7 @@ fn ending_with(Case { plan, execution, .. }: &Case, drill: &Drill) -> Option<Pla
     Some(on_behalf_of(plan, "drill", repetition))
 }
 
-/// When the cluster had stopped serving, and for how long the run has waited.
+/// A time at which the cluster was not serving during a fault, and how long the run waited for it to serve.
 fn outage(Case { plan, execution, .. }: &Case) -> Option<(Nanos, Nanos)> {
     if let Some(ScriptEnd::Failed(step)) = &execution.script
         && plan.has_generated_steps()
@@ -231,9 +233,9 @@ fn outage(Case { plan, execution, .. }: &Case) -> Option<(Nanos, Nanos)> {
     Some((span.end, plan.oracle.recovery.max(span.end - span.start)))
 }
 
-/// Most faults do not wait for a cluster that has stopped serving. This is the time of the longest one in which no operation
-/// succeeded although a majority was left. In churn it must have outlasted the wait for an election. For replicas behind
-/// another role, which get no churn, it must have outlasted a request.
+/// The time span of the longest fault during which no operation succeeded, although enough replicas were left. In a churn run it
+/// must have lasted longer than the wait for an election. For backend replicas, which clients do not talk to, it must have lasted
+/// longer than the timeout of a request.
 fn unserved(plan: &Plan, execution: &Execution) -> Option<Range<Nanos>> {
     let is_churn = plan.script().iter().any(|step| step.scaled);
     if plan.target.is_clientless()
@@ -270,7 +272,7 @@ fn unserved(plan: &Plan, execution: &Execution) -> Option<Range<Nanos>> {
         .max_by_key(|span| span.end - span.start)
 }
 
-/// The number of nodes that do the job of these victims. None unless all have the same job, and one is left for it.
+/// The number of nodes in the victims' role. `None` unless all victims have the same role, and at least one node of it survives.
 fn replicas(plan: &Plan, victims: &[NodeId]) -> Option<u16> {
     let job = |node: NodeId| {
         if node.0 <= plan.serving() { None } else { plan.target.server()?.role_of(node) }
@@ -297,7 +299,7 @@ fn drill(lab: &Lab, run: &Case) -> Option<Drill> {
         return None;
     }
     let (mut overtime, (time, waited)) = (plan.schedule.wait.whole_overtime()?, outage(run)?);
-    // A deadline for the recovery says nothing about the time of a failover.
+    // The workload's `recovery` deadline does not apply to a failover, so the drill waits for the maximum time.
     overtime.has_deadline = false;
     let mut drill = without_faults(plan)
         .with_clients(Vec::new())
@@ -316,7 +318,7 @@ fn drill(lab: &Lab, run: &Case) -> Option<Drill> {
     drill.schedule = Schedule { duration: Nanos::from_millis(100), wait, ..Schedule::default() };
     drill.baseline = Baseline {
         keys: plan.baseline.keys.iter().take(1).cloned().collect(),
-        // The nodes must have connections to each other, and a write must have worked before.
+        // Write and read before the drill, so that nodes are connected to each other, and a write is known to have worked.
         operations: drill.load.write.iter().chain([&plan.load.read]).cloned().collect(),
         values_above: plan.baseline.values_above,
         ..Baseline::default()

@@ -1,4 +1,4 @@
-//! What chaos adds is never the program's fault, and a control comes before blame.
+//! Rules out false positives: before a violation is reported, a control run checks that the test itself did not cause it.
 //!
 //! A violation may follow from the test itself: from its load, its length, or the way in which chaos logs in or reads a
 //! log. Each [`Excuse`] names the properties that it could explain, and a control that shows whether it does. A property
@@ -24,22 +24,22 @@ use std::collections::BTreeSet;
 
 pub(super) struct Excuse {
     pub purpose: Purpose,
-    /// The violated properties that it could explain.
+    /// Returns the violated properties of a run that this excuse could explain.
     pub suspects: fn(&Case) -> Vec<Property>,
-    /// It returns None if the excuse does not apply after all. Without a control, the run is its own evidence.
+    /// Builds the plan of the control, or returns `None` if the excuse does not apply. Without a control, `explains` gets the run twice.
     pub control: Option<fn(&Case, &Context) -> Option<Plan>>,
-    /// Gets the run, and then its control.
+    /// Takes the run and its control, and returns an explanation if the test itself caused the violation.
     pub explains: fn(&Case, &Case) -> Option<Explanation>,
 }
 
 #[derive(Default)]
 pub(super) struct Explanation {
-    /// The reason of the unknown verdict, with advice.
+    /// The reason to report for the verdict, which becomes unknown. It includes advice for the user.
     pub reason: String,
     pub diagnostic: Option<Diagnostic>,
-    /// The properties and the crashes that it explains, if those are not all suspects.
+    /// The properties and crashed nodes that are excused. `None` excuses all properties from `Excuse::suspects`.
     pub only: Option<(Vec<Property>, BTreeSet<NodeId>)>,
-    /// A plan without the cause. It gives the run its verdict if no other failure remains.
+    /// A plan that avoids the cause. If no other failure remains, it is executed, and its verdict replaces the run's.
     pub repetition: Option<Plan>,
 }
 
@@ -52,13 +52,13 @@ impl Explanation {
 const EXCUSES: [Excuse; 9] =
     [BAN, NEW_VERSION, jobs::EXCUSE, EXPIRY, REFUSAL, LOGIN, terminal::EXCUSE, HANG, CONCURRENCY];
 
-/// What every execution goes through before its failures count: the excuses, and then the accepted findings. Afterwards
-/// the [open](Case::open) failures are the program's fault, and new.
+/// Filters the failures of an execution: first through the excuses, and then through the workload's accepted findings. Afterwards
+/// the [open](Case::open) failures are new bugs of the system under test.
 pub(super) async fn settle(lab: &Lab, case: Case) -> (Case, Vec<Diagnostic>) {
     let mut diagnostics = Vec::new();
     let case = known::after_short_wait(lab, case, &mut diagnostics).await;
     let mut case = after_date_jump(lab, case).await;
-    // A known finding needs no control. An excuse resets these marks, so `accept` sets them again.
+    // A failure that is already known to be accepted needs no control. An excuse clears `is_accepted`, so `accept` sets it again below.
     acceptance::accept_known(lab, &mut case);
     if !case.failures.is_empty() && case.open().next().is_none() {
         return (case, diagnostics);
@@ -111,7 +111,7 @@ async fn apply(lab: &Lab, excuse: &Excuse, run: Case, diagnostics: &mut Vec<Diag
     lab.repeat(Purpose::AfterJobs, &run, plan).await.unwrap_or(rest)
 }
 
-/// Why a control has no verdict on the suspects, if so.
+/// If a control has no verdict on the suspected properties, an explanation that makes them unknown in the run too.
 fn inconclusive(control: Option<&Case>, suspects: &[Property]) -> Option<Explanation> {
     let error = match control {
         None => "it was not executed",
@@ -132,7 +132,7 @@ fn inconclusive(control: Option<&Case>, suspects: &[Property]) -> Option<Explana
     Some(Explanation::new(format!("it failed, but its control is inconclusive: {error}")))
 }
 
-/// The violated properties that need a cluster which serves. Wrong data and crashes are not among them.
+/// The violated properties that could be due to an unavailable cluster. Wrong data and crashes are not among them.
 pub(super) fn awaited(case: &Case) -> Vec<Property> {
     let needs_service = |violation: &&Violation| {
         !is_final(violation)
@@ -141,7 +141,7 @@ pub(super) fn awaited(case: &Case) -> Vec<Property> {
     case.violations().filter(needs_service).map(|violation| violation.property).collect()
 }
 
-/// The operations of a run without its faults. It has no overtime, so it checks only what has no time limit.
+/// A control plan with the operations of a run, and without its faults. It has no extended wait, so it omits checks with a time limit.
 pub(super) fn without_faults(run: &Case) -> Plan {
     let mut calm = control::without_faults(&load_of(run));
     calm.oracle.checks.retain(|property| !property.is_timed());
@@ -155,13 +155,13 @@ pub(super) fn load_of(Case { plan, execution, .. }: &Case) -> Plan {
     plan.as_executed(execution).with_duration(plan.schedule.duration.min(duration))
 }
 
-/// The search and the wait for a recovery make runs last for minutes, in which a correct store may let its data expire.
-/// So old data counts as wrong only if a control keeps its data for as long.
+/// The excuse that data has expired. Some runs last for minutes, in which a correct store may let its data expire. So the loss of
+/// old data counts only if a control without faults keeps its data for as long.
 const EXPIRY: Excuse = Excuse {
     purpose: Purpose::Expiry,
     suspects: |run| {
         let Case { plan, execution, .. } = run;
-        // The workload asks for its data to outlive these faults, and the time that it states.
+        // A workload with `idle` or date jump faults, or with an explicit duration, demands that its data survives them.
         let tests_expiry =
             plan.all_faults().any(|fault| matches!(fault, Fault::Idle(_) | Fault::DateJump(_)));
         let is_stated = plan.id.lineage.is_none() || plan.has_written_steps();
@@ -195,25 +195,25 @@ const EXPIRY: Excuse = Excuse {
     },
 };
 
-/// An ordinary run may last this long, so a system under test must keep its data for that time.
+/// The age from which data may have expired by design. An ordinary run may last this long, so younger data must be kept.
 const MIN_AGE: Nanos = Nanos::from_secs(10);
 
-/// When the final reads had succeeded, and the wait for the other operations was over.
+/// The time at which the final reads had succeeded, and the wait for the baseline's operations had ended.
 fn end_of_wait(Case { execution, .. }: &Case) -> Option<Nanos> {
     let compared = Samples::of(execution, Stage::Operations).map(|(stamp, _)| stamp.time);
     execution.phases.recovered.max(compared)
 }
 
-/// The violated properties whose evidence has old data, each with the age of that data at the end of the wait.
+/// The violated properties whose evidence involves data older than `MIN_AGE`, each with the age of that data.
 fn old_data(case: &Case) -> impl Iterator<Item = (Property, Nanos)> {
     let (history, phases) = (&case.execution.history, case.execution.phases);
-    // Expiry makes no value up.
+    // Expiry cannot explain a value that was never written.
     let may_be_loss = |violation: &&Violation| violation.flaw != NEVER_WRITTEN;
     case.violations().filter(may_be_loss).filter_map(move |violation| {
         let involved =
             Vec::from_iter(history.iter().filter(|event| violation.events.contains(&event.index)));
-        // Evidence may have only the reads of a value, or only one read. That of repeated reads is their last round, and an
-        // invariant has none.
+        // If the evidence may omit the write (it is a single read, a round of final reads, or an invariant), assume that the data
+        // is as old as the history.
         let is_vague = involved.len() == 2
             || violation.property == Property::INVARIANTS
             || violation.property.stage() == Some(Stage::Convergence);
@@ -229,8 +229,8 @@ fn old_data(case: &Case) -> impl Iterator<Item = (Property, Nanos)> {
     })
 }
 
-/// A refusal at the end counts only if the server serves the same load without faults. It may have a quota, a session that
-/// expires, or a cart that fills up.
+/// The excuse that the server refuses requests by design: it may have a quota, a session that expires, or a cart that fills up. A
+/// refusal at the end of a run counts only if the server serves the same load without faults.
 const REFUSAL: Excuse = Excuse {
     purpose: Purpose::Control,
     suspects: |run| if run.plan.target.server().is_some() { awaited(run) } else { Vec::new() },
@@ -238,7 +238,8 @@ const REFUSAL: Excuse = Excuse {
         let Case { plan, execution, .. } = run;
         let Refusal { since, operation, .. } = control::refusal(execution)?;
         let mut calm = with_burst(with_writes(without_faults(run), run, &operation), run);
-        // A session may have expired during a slow restart. But the time of `idle` is a fault that the user has asked for.
+        // The control lasts as long as the run, in which a session may have expired. Time in `idle` faults is excluded, because the
+        // user asked for the system to survive it.
         let idle = plan.all_faults().filter_map(|fault| match fault {
             Fault::Idle(idle) => Some(idle.time),
             _ => None,
@@ -248,13 +249,13 @@ const REFUSAL: Excuse = Excuse {
         calm.oracle
             .checks
             .extend(BTreeSet::from_iter(awaited(run).into_iter().chain([Property::RECOVERY])));
-        // Only a drill may have demanded that operation.
+        // Make the control try the refused write, which the run may have sent only in its drill.
         if !calm.baseline.operations.contains(&operation)
             && calm.load.write.as_ref() == Some(&operation)
         {
             calm.baseline.operations.push(operation);
         }
-        // A limit that lifts in time does not explain a refusal that stays.
+        // Let the control wait as long as the run did: a temporary limit does not explain a permanent refusal.
         if context.world.is_deterministic() {
             calm.schedule.wait.overtime = plan.schedule.wait.overtime;
         }
@@ -267,7 +268,7 @@ const REFUSAL: Excuse = Excuse {
         let is_alike = control::refusal(&calm.execution).is_none_or(|other| {
             other.status == status || [&operation, &calm.plan.load.read].contains(&&other.operation)
         });
-        // A ban in the control may have kept its load from reaching a quota.
+        // The control also explains the refusal if it was itself mostly refused, and so never reached the quota that the run hit.
         let count = |case: &Case, kind| {
             case.execution
                 .history
@@ -285,8 +286,8 @@ const REFUSAL: Excuse = Excuse {
     },
 };
 
-/// The one excuse that no control can test: clients cannot send requests as fast as a node finds them in its queue after a
-/// pause. So HTTP 429 at the end of such a run proves nothing.
+/// The excuse that a rate limiter banned the client after a pause, when all queued requests arrived at once. No control can send
+/// requests that fast, so HTTP 429 at the end of a run with a pause is inconclusive.
 const BAN: Excuse = Excuse {
     purpose: Purpose::Control,
     suspects: awaited,
@@ -301,8 +302,7 @@ const BAN: Excuse = Excuse {
     },
 };
 
-/// Adds as many writes of a kind as the run had. chaos also writes to see whether a cluster serves again, and that counts
-/// against a quota.
+/// Adds to the control as many writes `f` as the run sent, including chaos's own recovery probes, because all count against a quota.
 fn with_writes(mut calm: Plan, Case { execution, .. }: &Case, f: &str) -> Plan {
     const PAUSE: Nanos = Nanos::from_millis(10);
     let server = calm.target.server();
@@ -325,8 +325,8 @@ fn with_writes(mut calm: Plan, Case { execution, .. }: &Case, f: &str) -> Plan {
     calm
 }
 
-/// Adds the requests that faults cause: checks of health, retries, and those that queue up at a paused node and then arrive
-/// at once.
+/// Adds a burst of reads to the control, to match the extra requests that faults cause: health checks, retries, and requests that
+/// queue up at a paused node.
 fn with_burst(mut calm: Plan, Case { execution, .. }: &Case) -> Plan {
     const CLIENTS: usize = 8;
     let count = |kind| {
@@ -350,8 +350,8 @@ fn with_burst(mut calm: Plan, Case { execution, .. }: &Case) -> Plan {
     calm
 }
 
-/// A session may end with a restart, and chaos cannot recognize every login. So unless the workload says which steps log in,
-/// a refusal counts only if it does not help to repeat those that capture a value.
+/// The excuse that a restart ended the client's session. Unless the workload marks its login steps, a refusal counts only if it
+/// persists in a control that repeats the `setup` steps which capture a value, such as a token.
 const LOGIN: Excuse = Excuse {
     purpose: Purpose::Control,
     suspects: awaited,
@@ -382,7 +382,7 @@ const LOGIN: Excuse = Excuse {
     },
 };
 
-/// A new version that cannot boot even without old files is described wrongly, like a `run` that always exits.
+/// The excuse that the workload's `upgrade` is misconfigured. It applies if the new version cannot boot even in a fresh cluster.
 const NEW_VERSION: Excuse = Excuse {
     purpose: Purpose::Control,
     suspects: |run| {
@@ -422,12 +422,12 @@ fn recovery_if(run: &Case, shows: fn(&Case) -> bool) -> Vec<Property> {
     Vec::from_iter((run.violates(Property::RECOVERY) && shows(run)).then_some(Property::RECOVERY))
 }
 
-/// A client program that hangs at the end violates `recovery` only if it does not hang without faults.
+/// The excuse that the client program hangs by itself. Its hang violates `recovery` only if it does not hang without faults.
 const HANG: Excuse = Excuse {
     purpose: Purpose::Control,
     suspects: |run| recovery_if(run, has_hung),
     control: Some(|run, _| {
-        // The usual time may be too short to notice a hang.
+        // Wait at least 15 s, because the workload's `recovery` may be too short to notice a hang.
         Some(without_faults(run).edited(|new| {
             new.oracle.recovery = run.plan.oracle.recovery.max(Nanos::from_secs(15));
         }))
@@ -446,8 +446,8 @@ fn has_hung(case: &Case) -> bool {
     Note::all(&case.execution).any(|(_, note)| matches!(note, Note::ClientHung(_)))
 }
 
-/// Concurrent reads that fail at the end violate `recovery` only if they succeed without faults. More data may have made them
-/// slower, so that they meet a limit that was always there.
+/// The excuse that concurrent reads fail because the data has grown, which makes them slower until they hit an existing limit. They
+/// violate `recovery` only if they succeed in a control without faults.
 const CONCURRENCY: Excuse = Excuse {
     purpose: Purpose::Control,
     suspects: |run| recovery_if(run, has_lost_concurrency),
@@ -464,7 +464,7 @@ fn has_lost_concurrency(case: &Case) -> bool {
     matches!(first_loss(case), Some(Probe::Concurrent(_)))
 }
 
-/// The first thing of the baseline that no longer works.
+/// The first probe that succeeded before the faults and fails after them.
 pub(super) fn first_loss(case: &Case) -> Option<Probe> {
     let (_, samples) = Samples::of(&case.execution, Stage::Operations)?;
     Some(samples.lost().first()?.probe.clone())

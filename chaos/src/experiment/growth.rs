@@ -1,17 +1,17 @@
-//! A plan with larger amounts. Half a fix may only raise the threshold that a failure has crossed.
+//! Scales up the writes and waits of a plan, to catch an incomplete fix that only raises the threshold at which the bug occurs.
 
 use crate::plan::Plan;
 use crate::plan::script::Act;
 use chaos_node::{Nanos, Value};
 use std::ops::Range;
 
-/// From one amount to the next, also in the search.
+/// The factor by which a number of writes or a duration grows in one step, here and in the search.
 pub(crate) const FACTOR: u64 = 4;
-/// Smaller amounts occur in ordinary runs, and larger ones take too long to grow.
+/// The numbers of writes and the waits that are scaled up. Smaller ones occur in ordinary runs, and larger ones would take too long.
 const WRITES: Range<usize> = 500..20_000;
 const WAITS: Range<Nanos> = Nanos::from_secs(30)..Nanos::from_secs(900);
 
-/// None unless generated steps have many writes in a row, or a long wait.
+/// The plan with more writes and longer waits. `None` unless its script is generated, and has many writes in a row or a long wait.
 pub fn larger(original: &Plan) -> Option<Plan> {
     let (mut plan, above) = (original.clone(), original.baseline.values_above);
     let mut follows_writes = false;

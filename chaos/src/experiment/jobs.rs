@@ -1,8 +1,8 @@
-//! Distinguishes a slow job from a service that a fault has broken.
+//! Distinguishes a slow one-off job in a Compose project from a service that a fault has broken.
 //!
-//! Something that runs when the baseline is recorded may still be a job, such as `sleep 20; ./seed`. So before a run blames
-//! it, the project is watched without faults. If it exits by itself there, its crash or its health proves nothing, and the
-//! plan is executed again with that time before its baseline. All other violations of the run stay.
+//! A container that is running when the faults begin may still be a job, such as `sleep 20; ./seed`. So before a run reports it as
+//! crashed or unhealthy, the project is observed without faults. If the container exits by itself there, the plan is executed
+//! again, with a wait for the job before the faults. All other violations of the run stay.
 
 use super::excuses::{Excuse, Explanation};
 use super::lab::Purpose;
@@ -18,7 +18,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 type States = BTreeMap<NodeId, ServiceState>;
 
-/// The containers of a workload after a long time without faults. Only a campaign that blames one pays for it.
+/// A long run without faults that shows which containers exit by themselves. It is executed only if a failure may be due to a job.
 pub struct Watch {
     plan: Plan,
 }
@@ -36,7 +36,7 @@ impl Watch {
         self.plan.schedule.start.observe
     }
 
-    /// The broken containers that may be jobs because they have no port, or that may have one among their processes.
+    /// The crashed or unhealthy containers that may be jobs because they have no port, or that may have a job among their processes.
     pub fn suspects(Case { plan, execution, .. }: &Case) -> States {
         if plan.schedule.start.observe > Nanos::ZERO {
             return States::new();
@@ -52,7 +52,7 @@ impl Watch {
                 !crashed.contains(node) && unhealthy.contains(node) && state.processes() > 1
             }
             ServiceKind::Worker => crashed.contains(node) || unhealthy.contains(node),
-            // It had finished, and an upgrade ran it again.
+            // A known job had already finished, so it can only have failed when an upgrade ran it again.
             ServiceKind::Job => false,
         });
         states
@@ -80,7 +80,8 @@ pub(super) const EXCUSE: Excuse = Excuse {
     },
 };
 
-/// The properties that these jobs violate, with `alone` only if no other node does, and those that follow from that.
+/// The properties that these jobs violate, and those whose failures are consequences. With `alone`, a property is included only if
+/// no other node violates it.
 fn explained(run: &Case, jobs: &BTreeSet<NodeId>, alone: bool) -> Vec<Property> {
     let mut properties = Vec::new();
     for (property, nodes) in [
@@ -102,7 +103,7 @@ fn explained(run: &Case, jobs: &BTreeSet<NodeId>, alone: bool) -> Vec<Property> 
     properties
 }
 
-/// Whether the container, or a part of it, has finished between two states without faults. A part explains no crash.
+/// Whether the container, or one of its processes, has finished by itself between two states. Only the former explains a crash.
 fn has_finished(early: &ServiceState, late: &ServiceState, has_crashed: bool) -> bool {
     let has_less = late.processes() < early.processes() || (early.polls && !late.polls);
     late.is_job || (has_less && !has_crashed)

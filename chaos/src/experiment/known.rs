@@ -1,8 +1,8 @@
-//! A run that repeats a known finding costs little.
+//! Saves time on runs that only repeat a known failure to recover.
 //!
-//! Once a run has waited in vain for its whole time, the search gives later runs a short wait. That never shows a new
-//! violation. If such a run fails as an earlier one did, it is accepted or unknown. Any other is executed again with the
-//! whole wait.
+//! Once a run has waited for the maximum time without recovering, the search gives later runs a short wait. A timeout after a short
+//! wait is never reported as a new violation: if the run fails as an earlier one did, it is accepted or unknown. Otherwise it is
+//! executed again with the full wait.
 
 use super::acceptance;
 use super::lab::{Lab, Purpose};
@@ -27,7 +27,7 @@ fn missed_failures(case: &Case) -> Vec<&Failure> {
     case.failures.iter().filter(is_missed).collect()
 }
 
-/// The case that has the verdict of a run whose wait may have been short.
+/// Resolves a run that timed out after a shortened wait. Returns the run as accepted or unknown, or its repetition with the full wait.
 pub(super) async fn after_short_wait(
     lab: &Lab,
     mut run: Case,
@@ -65,7 +65,7 @@ pub(super) async fn after_short_wait(
     lab.repeat(Purpose::WholeWait, &undecided, plan).await.unwrap_or(undecided)
 }
 
-/// An earlier failure with the same symptom and no further suspects, if each missed property of the run has one.
+/// The id of an earlier timeout that this run repeats. `None` unless each of its timeouts has the symptom and faults of an earlier one.
 fn known_finding(lab: &Lab, run: &Case) -> Option<Id> {
     let (probes, mut first) = (lab.skipped(), None);
     for failure in missed_failures(run).into_iter().filter(|failure| failure.follows.is_none()) {
@@ -78,7 +78,7 @@ fn known_finding(lab: &Lab, run: &Case) -> Option<Id> {
     first
 }
 
-/// Reports to the search what a run has waited for in vain. Its cost limits how often later runs get the whole wait.
+/// Tells the search which failures outlasted the full wait. The cost of that wait limits how often later runs get the full wait.
 pub(super) fn record(lab: &Lab, case: &Case) {
     let causes = missed_failures(case).into_iter().filter(|failure| failure.follows.is_none());
     let waits = Vec::from_iter(causes.map(|failure| Probe::Wait(failure.id.clone())));

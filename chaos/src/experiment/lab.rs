@@ -1,4 +1,5 @@
-//! The two sides of an experiment: its function asks a [`Lab`] for trials, and a scheduler drives the [`Experiment`].
+//! The interface between an experiment and its scheduler. The experiment's `async` function requests trials (further executions)
+//! from a [`Lab`], and the scheduler executes them and returns their results through the [`Experiment`].
 
 use super::jobs::Watch;
 use super::spent::{Probe, Spent};
@@ -14,19 +15,19 @@ use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{self, Poll, Waker};
 
-/// What the experiments of one workload know about it.
+/// The settings and cached results that all experiments of one workload share.
 pub struct Context {
     pub world: WorldKind,
     pub accepted: BTreeSet<Id>,
-    /// The property that it is expected to violate.
+    /// The property that the workload is expected to violate.
     pub expected: Option<Property>,
-    /// None if its plans are executed as they are, whatever their containers do.
+    /// The run that distinguishes one-off jobs from services. `None` if no container is ever excused as a job.
     pub watch: Option<Watch>,
-    /// Whether a run may get a drill that its plan does not have.
+    /// Whether chaos may follow a run with a drill, which keeps some nodes down until the cluster serves without them.
     pub may_drill: bool,
-    /// Whether its faults may pause the nodes that clients talk to.
+    /// Whether the workload's faults may pause the nodes that clients talk to.
     pub may_pause: bool,
-    /// The results of the controls that its runs share, by their plans.
+    /// A cache of the control runs that the workload's runs share, keyed by the plan as JSON.
     pub controls: Mutex<BTreeMap<String, Case>>,
 }
 
@@ -48,33 +49,33 @@ impl Context {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Purpose {
-    /// The run itself, if one of its trials has the verdict.
+    /// The original run. It is logged as a trial if the verdict comes from another execution.
     Run,
     Control,
-    /// Containers run without clients and faults, so that jobs can be told from services.
+    /// Containers run without clients and faults, to distinguish one-off jobs from services.
     Watch,
     AfterJobs,
-    /// The machine stalled during the run. A scheduler executes this with few others.
+    /// A repetition because the host stalled during the run. The scheduler runs few other trials at the same time.
     AfterStall,
-    /// The baseline sends as few requests as it can, because its usual ones may have used up a quota.
+    /// A repetition with as few baseline requests as possible, because the usual ones may have used up a quota.
     FewerProbes,
-    /// The run stopped waiting early, and its failure is not a known one.
+    /// A repetition with the full wait for recovery, because the run had a shortened wait and its failure is not a known one.
     WholeWait,
-    /// A node has exited during the first boot, so the cluster boots with another seed.
+    /// A boot with another seed, because a node exited during the first boot.
     AnotherBoot,
-    /// A fault has preceded the baseline, so the run gets that of a boot without faults.
+    /// A repetition with the baseline of a fault-free boot, because a fault was injected before the run recorded its own.
     CleanBaseline,
-    /// The run failed after chaos had advanced the date, so it is repeated without that.
+    /// A control for a run that failed after chaos advanced the wall clock: either without that jump, or without the faults.
     SameDate,
     /// The victims of a fault stay absent until the cluster serves without them.
     Drill,
-    /// A few writes, and then a long time without a request.
+    /// A control with a few writes and then a long idle time, to see whether data expires by design.
     Expiry,
-    /// One client writes ever longer values.
+    /// One client writes ever longer values, to find the maximum size that the server stores.
     ValueSize,
-    /// A burst of work follows the run.
+    /// A repetition that ends with a burst of writes, to measure the throughput after the faults.
     Throughput,
-    /// The standard output of nodes is a terminal.
+    /// A repetition in which the nodes' standard output is a terminal, so that they do not buffer their logs.
     Terminal,
     FewerFaults,
     AnotherSchedule,
@@ -104,7 +105,7 @@ pub struct Logged {
     pub status: Status,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub failures: Vec<Id>,
-    /// Only if it has a symptom that neither its run nor an earlier trial has.
+    /// The full execution. It is kept only if it has a symptom that neither the run nor an earlier trial had.
     #[serde(skip)]
     pub case: Option<Box<Case>>,
 }
@@ -125,7 +126,7 @@ impl Logged {
 pub struct Conclusion<T> {
     pub value: T,
     pub trials: Vec<Logged>,
-    /// Whether it was stopped while it waited for a trial.
+    /// Whether the experiment was stopped while it still waited for a trial.
     pub is_unfinished: bool,
 }
 
@@ -148,7 +149,8 @@ impl<T> Experiment<T> {
         &self.lab.context
     }
 
-    /// Reads the results that have arrived. Returns None while it needs more, and must not be called after that.
+    /// Polls the experiment with the results that have arrived. Returns `None` while it needs more. Must not be called again once
+    /// it has returned a conclusion.
     pub fn conclusion(&mut self) -> Option<Conclusion<T>> {
         let polled = self.function.as_mut().poll(&mut task::Context::from_waker(Waker::noop()));
         let Poll::Ready(value) = polled else { return None };
@@ -158,12 +160,12 @@ impl<T> Experiment<T> {
         Some(Conclusion { value, trials: log, is_unfinished })
     }
 
-    /// Those since the last call.
+    /// Takes the progress events that a verification has reported since the last call.
     pub fn take_milestones(&mut self) -> Vec<Milestone> {
         std::mem::take(&mut self.lab.state().milestones)
     }
 
-    /// The next trial, unless more than `ahead` results are still unread. With 0 it is a trial that is certainly needed.
+    /// The next trial to execute, unless more than `ahead` results are still unread. With `ahead` = 0, no trial is speculative.
     pub fn propose(&mut self, ahead: usize) -> Option<Trial> {
         let mut state = self.lab.state();
         let (&series, queue) = state.queues.iter_mut().next_back()?;
@@ -176,7 +178,7 @@ impl<T> Experiment<T> {
         Some(Trial { id, plan: (queue.plan)(number) })
     }
 
-    /// Whether the trial that it waits for should run with few others.
+    /// Whether the pending trial repeats a stalled run, so that the scheduler should run few others at the same time.
     pub fn needs_quiet(&self) -> bool {
         let state = self.lab.state();
         state.queues.values().next_back().is_some_and(|queue| queue.purpose == Purpose::AfterStall)
@@ -193,14 +195,14 @@ impl<T> Experiment<T> {
         }
     }
 
-    /// Concludes from the results so far.
+    /// Stops the experiment, and returns its conclusion from the results that have arrived so far.
     pub fn stop(mut self) -> Conclusion<T> {
         self.lab.state().is_stopped = true;
         self.conclusion().expect("a stopped experiment waits for no trial")
     }
 }
 
-/// Where the function of an experiment orders its trials.
+/// The handle through which an experiment's function requests trials and awaits their results.
 #[derive(Clone)]
 pub struct Lab {
     pub(super) context: Arc<Context>,
@@ -210,12 +212,12 @@ pub struct Lab {
 
 #[derive(Default)]
 struct State {
-    /// By the number of their series. The function waits for the last.
+    /// The open series of trials, keyed by their numbers. The experiment's function is waiting for the last one.
     queues: BTreeMap<usize, Queue>,
     series: usize,
     log: Vec<Logged>,
     milestones: Vec<Milestone>,
-    /// The symptoms so far, each with whether an accepted finding could explain it.
+    /// The symptoms seen so far, each with whether an accepted finding could explain it.
     seen: BTreeSet<(String, bool)>,
     spent: Spent,
     skipped: Vec<Probe>,
@@ -237,7 +239,7 @@ impl Lab {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Takes the run that its trials follow, and the probes that they leave out.
+    /// Starts the examination of `run`, and counts its cost. `skipped` are the probes that earlier runs have already concluded.
     pub fn begin(&self, run: &Case, skipped: Vec<Probe>) {
         self.state().spent.add(Purpose::Run, &run.execution);
         self.state().skipped = skipped;
@@ -247,7 +249,7 @@ impl Lab {
         self.state().spent.clone()
     }
 
-    /// The cost so far, unless this probe is left out.
+    /// Starts a probe, and returns the cost so far, to be passed to `end_probe`. `None` if this run skips the probe.
     pub(super) fn begin_probe(&self, probe: &Probe) -> Option<u64> {
         let state = self.state();
         (!state.skipped.contains(probe)).then_some(state.spent.cost)
@@ -257,7 +259,7 @@ impl Lab {
         self.state().spent.conclude(probe, began);
     }
 
-    /// The probes that earlier runs have concluded, unless it is time to repeat them.
+    /// The probes that this run skips because earlier runs have concluded them. Empty when the search decides to repeat them.
     pub(super) fn skipped(&self) -> Vec<Probe> {
         self.state().skipped.clone()
     }
@@ -266,7 +268,7 @@ impl Lab {
         update(&mut self.state().spent);
     }
 
-    /// Orders up to `count` trials.
+    /// Requests up to `count` trials. `plan` builds the plan of each trial from its number.
     pub(super) fn series(
         &self,
         purpose: Purpose,
@@ -280,8 +282,8 @@ impl Lab {
         Series { lab: self, number }
     }
 
-    /// Repeats a control up to `count` times while it passes, and returns the last result. A campaign does that once for
-    /// each plan. Later runs log that result as theirs, so their records do not depend on which run came first.
+    /// Repeats a control up to `count` times while it passes, and returns the last result, which is cached by plan. Later runs log
+    /// the cached result as their own, so their records do not depend on which run came first.
     pub(super) async fn shared_control(
         &self,
         purpose: Purpose,
@@ -314,12 +316,12 @@ impl Lab {
         Some(control)
     }
 
-    /// One trial. None if the experiment was stopped.
+    /// Executes one trial and returns its result. `None` if the experiment was stopped.
     pub(super) async fn execute(&self, purpose: Purpose, plan: Plan) -> Option<Case> {
         Some(self.series(purpose, 1, move |_| plan.clone()).next().await?.1)
     }
 
-    /// Executes a plan that gives a run its verdict instead. None if the experiment was stopped.
+    /// Executes `plan` as a repetition whose verdict replaces that of `run`. `None` if the experiment was stopped.
     pub(super) async fn repeat(&self, purpose: Purpose, run: &Case, plan: Plan) -> Option<Case> {
         let repetition = self.execute(purpose, plan).await?;
         self.supersede(run, &repetition);
@@ -334,7 +336,7 @@ impl Lab {
         self.state().is_unfinished
     }
 
-    /// Takes note of the symptoms of a case. Returns whether one of them is new.
+    /// Records the symptoms of a case as seen. Returns whether any of them is new.
     pub(super) fn learn(&self, case: &Case) -> bool {
         let (seen, accepted) = (&mut self.state().seen, &self.context.accepted);
         let before = seen.len();
@@ -344,7 +346,7 @@ impl Lab {
         seen.len() > before
     }
 
-    /// Makes these symptoms new again, because the execution that showed them has no verdict.
+    /// Removes these symptoms from the seen ones, because the execution that showed them was inconclusive.
     pub(super) fn forget(&self, failures: &[&Failure]) {
         self.state()
             .seen
@@ -357,20 +359,20 @@ impl Lab {
         self.state().log.push(logged);
     }
 
-    /// The trials with a new symptom.
+    /// The trials whose executions were kept because they showed a new symptom.
     pub(super) fn kept(&self) -> Vec<(Purpose, Case)> {
         let kept = |trial: &Logged| Some((trial.purpose, *trial.case.clone()?));
         self.state().log.iter().filter_map(kept).collect()
     }
 
-    /// Drops the executions of these trials, because their failures say nothing about the program.
+    /// Drops the kept executions of all trials with this purpose, because their failures say nothing about the system under test.
     pub(super) fn discard(&self, purpose: Purpose) {
         for logged in self.state().log.iter_mut().filter(|logged| logged.purpose == purpose) {
             logged.case = None;
         }
     }
 
-    /// Logs a run whose verdict comes from this trial, and keeps it unless it is valid.
+    /// Records that the verdict of `trial` replaces that of `run`. The run is logged as a trial, and its execution is kept unless valid.
     pub(super) fn supersede(&self, run: &Case, trial: &Case) {
         let log = &mut self.state().log;
         for logged in log.iter_mut() {
@@ -409,7 +411,8 @@ impl Series<'_> {
 }
 
 impl Drop for Series<'_> {
-    /// Which unread results exist depends on the speed of the machine. They count only where they could never be had again.
+    /// Cancels the remaining trials. Which unread results exist depends on the host's speed, so they are logged only in real time,
+    /// where a failure may never be reproduced.
     fn drop(&mut self) {
         let Some(queue) = self.lab.state().queues.remove(&self.number) else { return };
         if !self.lab.context.world.is_deterministic() {

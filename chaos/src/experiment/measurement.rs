@@ -1,4 +1,5 @@
-//! Measures how often the [neighbours](super::vary::neighbour) of a plan show a failure, so that its fix can be verified.
+//! Measures how often a failure occurs in [variants of its plan with other schedules](super::vary::neighbour), called neighbours. A
+//! fix is later verified against this rate.
 
 use super::lab::{Lab, Purpose};
 use super::rate::Rate;
@@ -10,19 +11,19 @@ use crate::plan::Plan;
 use chaos_property::ScriptEnd;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// So many failures give a rate that is good enough.
+/// The number of failures at which a measurement stops.
 const ENOUGH_FAILURES: u64 = 8;
-/// If so many neighbours in a row have no verdict, more would have none either.
+/// The number of inconclusive trials at which a measurement (if they are consecutive) or a verification gives up.
 pub(super) const MAX_INCONCLUSIVE: u64 = 10;
-/// A verification that needs more passes than this is slow.
+/// If verifying a fix would take more passing trials than this, the unshrunk plan is measured too, because it may fail more often.
 const FEW_PASSES: u64 = 50;
 
 pub struct Measurement {
     pub plan: Plan,
-    /// None if no neighbour had a verdict.
+    /// The failure rate. `None` if every trial was inconclusive.
     pub rate: Option<Rate>,
     pub witnesses: BTreeSet<Witness>,
-    /// That of the counterexample, if it was so low that the original plan has taken its place.
+    /// The failure rate of the shrunk counterexample, if it was so low that `plan` is the unshrunk plan instead.
     pub rejected: Option<Rate>,
 }
 
@@ -39,12 +40,12 @@ pub(super) enum TrialResult {
 }
 
 impl TrialResult {
-    /// Which of two siblings a run shows can depend on the node of its final read, so both count.
+    /// Whether the failure occurred again. A sibling counts, because one bug may show as a stale read or as a lost write.
     pub(super) fn is_recurrence(self) -> bool {
         matches!(self, TrialResult::SameFailure | TrialResult::Sibling)
     }
 
-    /// A trial passes only if the failure could have shown in it.
+    /// Classifies a trial. It counts as passed only if it could have shown the failure; otherwise it is inconclusive.
     pub(super) fn of(
         trial: &Case,
         signature: &Signature,
@@ -57,7 +58,7 @@ impl TrialResult {
         let is_passed_test =
             |witness: &Witness| matches!(witness, Witness::Test(_)) && witness.is_in(trial);
         let outcome = signature.property().and_then(|property| trial.outcome(property));
-        // A system that stays down shows neither wrong data nor a later crash.
+        // A system that stays down cannot show wrong data or a later crash, so such a trial is inconclusive.
         let is_down = trial.violates(Property::RECOVERY)
             && (trial.execution.phases.recovered.is_none() || trial.is_new(accepted));
         let has_skipped_rounds = matches!(trial.execution.script, Some(ScriptEnd::Unseen(_)))
@@ -82,7 +83,8 @@ impl TrialResult {
     }
 }
 
-/// A minimal plan may fail only under its own schedule. Then the original, which has more chances, verifies a fix better.
+/// Measures the failure rate of `plan`. A shrunk plan may fail only under its own schedule, so if its rate is low and the unshrunk
+/// `original` fails more often, the measurement of the original is returned.
 pub async fn measure(
     lab: Lab,
     plan: Plan,
@@ -106,7 +108,7 @@ pub async fn measure(
 }
 
 async fn sample(lab: &Lab, plan: Plan, signature: &Signature) -> Measurement {
-    // Simulations and tests are cheaper than clusters, and their failures are rarer.
+    // The number of trials. Simulations and test suites get more, because they are cheaper than clusters and fail more rarely.
     let budget = match () {
         () if lab.context.world.is_quick() => 500,
         () if plan.target.is_test() => 100,
@@ -116,7 +118,7 @@ async fn sample(lab: &Lab, plan: Plan, signature: &Signature) -> Measurement {
     let mut trials = lab.series(Purpose::AnotherSchedule, 4 * budget, move |number| {
         neighbour(&center, number as u64)
     });
-    // The witnesses come from the trials that have the failure itself.
+    // Witnesses are collected only from trials with exactly the same failure, which `same` counts.
     let (mut same, mut rate) = (0, None::<Rate>);
     let (mut witnesses, mut inconclusive) = (BTreeMap::<Witness, u64>::new(), 0);
     while inconclusive < MAX_INCONCLUSIVE
@@ -136,13 +138,13 @@ async fn sample(lab: &Lab, plan: Plan, signature: &Signature) -> Measurement {
         let rate = rate.get_or_insert_default();
         rate.count(result.is_recurrence());
         let Rate { failed, of } = *rate;
-        // Beyond the budget it goes on only with a failure that is frequent, but has too few samples yet.
+        // Sampling continues past the budget only if the failure is frequent, but has not been seen often enough yet.
         let is_settled = failed >= ENOUGH_FAILURES / 2 || of >= 10 * (failed + 1);
         if failed >= ENOUGH_FAILURES || (number + 1 >= budget && is_settled) {
             break;
         }
     }
-    // Schedules differ in which subtests fail. One that failed only once may have a random name.
+    // Keep the witnesses of every failed trial, and subtests that failed more than once. One that failed once may have a random name.
     witnesses.retain(|witness, times| {
         *times == same || (*times > 1 && matches!(witness, Witness::Test(_)))
     });

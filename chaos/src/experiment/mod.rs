@@ -1,25 +1,25 @@
-//! Experiments: the questions that take further executions of a plan, which are called **trials**.
+//! Experiments answer questions about a run by executing further plans. Each such execution is called a **trial**.
 //!
 //! | question | module |
 //! | --- | --- |
-//! | Is the program to blame, or the test? | `excuses`, `jobs`, [`control`] |
+//! | Did the program cause a violation, or the test itself? | `excuses`, `jobs`, [`control`] |
 //! | Would the checks notice a loss of data? | [`wipe`] |
-//! | How long may its values be? | [`values`] |
-//! | Is a cluster that stopped serving late, or stuck? | `drill` |
-//! | Is it as fast as before the faults? | `throughput` |
-//! | Does a buffer hide a forbidden line? | `terminal` |
-//! | Is it unknown only because of a stall, a quota or its boot? | `repetition` |
+//! | How long are the longest values that the program stores? | [`values`] |
+//! | Is a cluster that stopped serving slow to fail over, or stuck? | `drill` |
+//! | Is the system as fast as before the faults? | `throughput` |
+//! | Does output buffering hide a forbidden log line? | `terminal` |
+//! | Is a verdict unknown only because of a stall, a quota or a failed boot? | `repetition` |
 //! | Which faults does a failure need? | [`needs`] |
-//! | Is it a finding that the workload accepts? | `acceptance` |
-//! | Does it only repeat a known finding? | `known` |
-//! | How often does it occur, and is it fixed? | [`measurement`], [`verification`] |
+//! | Is a failure a known finding that the workload accepts? | `acceptance` |
+//! | Does a timeout only repeat a known finding? | `known` |
+//! | How often does a failure occur, and is it fixed? | [`measurement`], [`verification`] |
 //! | What is the verdict of a run, given all that? | [`examine`] |
 //!
-//! An experiment is pure: it has no world, clock or file. It is written as an `async` function that asks a [`Lab`] for
-//! trials, and the compiler turns that into a state machine. There is no runtime. A scheduler takes the trials from an
-//! [`Experiment`], executes them, and hands back the results; a test makes the results up.
+//! An experiment does no I/O and reads no clock. It is written as an `async` function that asks a [`Lab`] for trials, and the
+//! compiler turns that into a state machine. There is no async runtime. A scheduler takes the trials from an [`Experiment`],
+//! executes them, and hands back the results; a unit test supplies made-up results.
 //!
-//! Three rules hold for all of them:
+//! Three rules hold for all experiments:
 //!
 //! * A trial adds evidence and never replaces any. Each is checked and logged, and one with a new failure is kept.
 //! * Budgets count trials, and results are read in the order of the trials. So a conclusion depends neither on the

@@ -1,7 +1,7 @@
-//! The faults that a finding needs. Each must take effect in some execution of its verification, or else the edit may
-//! only have disabled the fault.
+//! The faults that are needed to reproduce a finding. While a fix is verified, each must take effect in some execution; otherwise
+//! the edit may only have disabled the fault.
 //!
-//! One execution suffices, because a right fix may refuse a command during another fault.
+//! One such execution suffices, because a correct fix may refuse a command while another fault is active.
 
 use crate::faults::{Fault, command};
 use crate::finding::needs::{class_name, is_needed, with_records};
@@ -10,12 +10,13 @@ use crate::plan::{Moment, Plan};
 use crate::text::one_line;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The classes of faults, and each of the user's commands by itself, as phrases for a message.
+/// The needed fault classes and user-defined fault commands, each as a phrase for messages.
 #[derive(Clone, Debug, Default)]
 pub struct NeededFaults(BTreeSet<String>);
 
 impl NeededFaults {
-    /// A fix may remove the I/O point that a fault waits for. The search of new points makes up for that.
+    /// The needed faults of a counterexample. Faults triggered at an I/O point are left out, because a fix may remove that point;
+    /// the verification injects faults at the new I/O points instead.
     pub fn of(finding: &Id, counterexample: &Plan) -> NeededFaults {
         let planned = counterexample.faults().iter();
         let planned = planned.filter(|planned| !matches!(planned.when, Moment::Point { .. }));
@@ -29,7 +30,7 @@ impl NeededFaults {
         NeededFaults(names)
     }
 
-    /// Those that took no effect in an execution, each with its first attempt, or an empty text if there was none.
+    /// The needed faults that took no effect in `case`, each with the description of its first attempt (empty if never attempted).
     pub(super) fn ineffective_in(&self, case: &Case) -> BTreeMap<String, String> {
         let records = case.execution.faults.iter();
         let mut attempts = Vec::from_iter(records.map(|own| (name_of_class(&own.kind), own)));

@@ -11,17 +11,17 @@ use chaos_node::Nanos;
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-/// With fewer faults a violation may come later.
+/// How long a shortened trial runs past the time of the original violation, which may occur later with fewer faults.
 const SLACK: Nanos = Nanos::from_secs(1);
 
-/// A fault is blamed only if the failure recurs with it this often, in at most `MAX_SCHEDULES` other schedules.
+/// A fault counts as needed only if the failure recurs with it this many times, in at most `MAX_SCHEDULES` other schedules.
 const RECURRENCES: usize = 2;
 const MAX_SCHEDULES: usize = 4;
 
 pub struct Narrowed {
-    /// The same symptom with as few needs as trials can show. None if all suspects stay.
+    /// An execution that has the same symptom with the fewest fault classes. `None` if no class could be removed.
     pub case: Option<Case>,
-    /// Whether a suspect stays without evidence: trials without it had no verdict, or may have passed by chance.
+    /// Whether a fault class was kept without evidence: the trials without it were inconclusive, or may have passed by chance.
     pub is_provisional: bool,
 }
 
@@ -34,7 +34,7 @@ pub async fn narrow(lab: Lab, run: Case, signature: Signature) -> Narrowed {
             return Narrowed { case: None, is_provisional: true };
         };
         let suspects = &failure.id.needs;
-        // That a failure is an accepted one is not decided here.
+        // Skip the sets of faults that would give the id of an accepted finding. The module `acceptance` decides those.
         let is_fewer = |needs: &Needs| {
             needs.is_subset(suspects)
                 && needs != suspects
@@ -47,7 +47,8 @@ pub async fn narrow(lab: Lab, run: Case, signature: Signature) -> Narrowed {
         if lab.context.world == WorldKind::Exact {
             shorten(&mut plans, case, &signature);
         }
-        // Most suspects go in the first schedule. The others stay if they pass in twice as many as the failure took to recur.
+        // Most unneeded faults are ruled out in the first schedule. The others count as needed if the plan passes without them in
+        // twice as many schedules as the failure took to recur.
         let (mut schedules, mut is_provisional) = (0..1, false);
         while !schedules.is_empty() && !plans.is_empty() {
             let mut trials = with_fewer_faults(&lab, plans.clone(), schedules.clone());
@@ -67,7 +68,7 @@ pub async fn narrow(lab: Lab, run: Case, signature: Signature) -> Narrowed {
             }
             let took = schedules_to_recur(&lab, case, &signature).await;
             (schedules, is_provisional) = (1..2 * took.unwrap_or(0), took.is_none());
-            // What fails with few faults also fails with more, so only the largest subsets need them.
+            // What fails with few faults also fails with more, so only the largest subsets are tried in further schedules.
             let mut subsets = candidates.iter();
             plans.retain(|_| {
                 subsets.next().is_some_and(|own| {
@@ -81,8 +82,8 @@ pub async fn narrow(lab: Lab, run: Case, signature: Signature) -> Narrowed {
     }
 }
 
-/// The symptom of a run with only these of its suspects, in the run's own schedule. Another cause may show at any time, so
-/// the trial is as long as the run.
+/// Tries to reproduce the symptom of a run with only the fault classes in `kept`, in the run's own schedule. The trial is not
+/// shortened, because a different cause may show at any time.
 pub async fn with_only(lab: Lab, run: Case, signature: Signature, kept: Needs) -> Option<Case> {
     lab.learn(&run);
     let mut plans = vec![run.restricted(run.find(&signature)?, &kept)];
@@ -104,11 +105,11 @@ pub async fn with_only(lab: Lab, run: Case, signature: Signature, kept: Needs) -
     }
 }
 
-/// None if the failure is too rare for its absence to mean anything.
+/// The number of other schedules that it takes for the failure to recur `RECURRENCES` times. `None` if it is too rare for that.
 async fn schedules_to_recur(lab: &Lab, case: &Case, signature: &Signature) -> Option<usize> {
     let mut plans = vec![case.plan.clone()];
     let mut trials = if case.plan.is_derived_script() {
-        // Its measurement begins with the same ones.
+        // Use the same schedules with which the measurement of this plan's failure rate begins.
         lab.series(Purpose::AnotherSchedule, MAX_SCHEDULES, move |number| {
             vary::neighbour(&plans[0], number as u64)
         })
@@ -133,7 +134,7 @@ async fn schedules_to_recur(lab: &Lab, case: &Case, signature: &Signature) -> Op
     }
 }
 
-/// Gives a [shortened](shorten) case all checks and the whole overtime again. None if it then no longer fails.
+/// Reruns a [shortened](shorten) case with all checks and the full wait for recovery. `None` if it then no longer fails in that way.
 async fn with_all_checks(
     lab: &Lab,
     case: Case,
@@ -149,7 +150,7 @@ async fn with_all_checks(
     lab.execute(Purpose::FewerFaults, plan).await.filter(|whole| id(whole) == id(&case))
 }
 
-/// Ends trials soon after the time of the violation.
+/// Shortens the plans of trials, so that they end soon after the time of the original violation.
 fn shorten(plans: &mut [Plan], case: &Case, signature: &Signature) {
     let Some(violation) = signature.violation(&case.plan, &case.execution, &case.outcomes) else {
         return;
@@ -164,7 +165,7 @@ fn shorten(plans: &mut [Plan], case: &Case, signature: &Signature) {
     }
 }
 
-/// Only the violation of a time limit needs the whole overtime.
+/// Shortens a trial's wait for recovery, unless the violation is that of a time limit, which needs the full wait.
 fn limit_overtime(plan: &mut Plan, case: &Case, violation: &Violation) {
     let (property, seen) = (violation.property, violation.time);
     if seen.is_some() && !property.is_timed() && plan.schedule.wait.overtime.is_some() {
@@ -173,7 +174,7 @@ fn limit_overtime(plan: &mut Plan, case: &Case, violation: &Violation) {
     }
 }
 
-/// None of them, each alone, and all but one.
+/// The subsets of fault classes to try: the empty set, each class alone, and all classes but one.
 fn subsets(suspects: &Needs) -> Vec<Needs> {
     let mut all = vec![Needs::new()];
     all.extend(suspects.iter().map(Need::with_implied));
@@ -191,12 +192,12 @@ pub(super) fn with_fewer_faults(
     in_schedules(lab, Purpose::FewerFaults, plans, schedules)
 }
 
-/// Simulated runs are cheap, and their failures are rarer.
+/// The number of seeds that count as one schedule. The simulator gets more, because its runs are cheap and fail more rarely.
 fn seeds_per_schedule(lab: &Lab) -> usize {
     if lab.context.world.is_quick() { 16 } else { 1 }
 }
 
-/// Schedule 0 is a plan's own. All plans run under one schedule before any runs under the next.
+/// Requests a trial for each plan in each schedule, ordered by schedule. Schedule 0 is a plan's original one.
 fn in_schedules(
     lab: &Lab,
     purpose: Purpose,

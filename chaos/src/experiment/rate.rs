@@ -1,11 +1,11 @@
-//! How often a failure occurs, and what follows from that.
+//! Failure rates, and the statistics that decide how many passing runs verify a fix.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// A fix is verified if chance alone would give its result less often than this.
+/// The significance level: a fix is verified if an unfixed program would pass as many runs with a probability below this.
 const SIGNIFICANCE: f64 = 0.001;
-/// A failure that needs more passes than this is too rare to verify its fix.
+/// The maximum number of passing runs in a verification. A failure that would need more is too rare to verify its fix.
 pub(super) const MAX_PASSES: u64 = 2_000;
 
 /// How many executions showed a failure. Those without a verdict on it do not count.
@@ -25,7 +25,7 @@ impl Rate {
 
     /// How many schedules must pass in a row to verify a fix, by Fisher's exact test. None if too many would have to.
     pub fn passes_needed(self) -> Option<u64> {
-        // The chance that all failures fall among the earlier runs.
+        // The probability that, if nothing has changed, all failures fall among the runs before the fix.
         let mut chance = 1.0;
         (1..=MAX_PASSES).find(|passes| {
             chance *= 1.0 - self.failed as f64 / self.of.saturating_add(*passes) as f64;
@@ -37,7 +37,7 @@ impl Rate {
     pub fn upper_bound(self) -> u64 {
         let chance_of_so_few = |percent: u64| {
             let rate = percent as f64 / 100.0;
-            // In logarithms, because the first terms underflow.
+            // Each binomial term is kept as a logarithm, because the first terms would underflow.
             let (mut term, mut sum) = (self.of as f64 * (1.0 - rate).ln(), 0.0);
             for failed in 0..=self.failed.min(self.of).min(MAX_PASSES) {
                 sum += term.exp();

@@ -1,7 +1,8 @@
-//! Repeats a run whose verdict is in doubt because of the machine, of chaos's own requests or its jump of the date, or of its boot.
+//! Repeats a run whose verdict is in doubt because the host stalled, chaos's own requests used up a quota, chaos advanced the wall
+//! clock, or the boot failed.
 //!
-//! Such a run has no violation that its repetition could hide. The repetition has the verdict, and the first execution is
-//! kept as a trial.
+//! Such a run has no definite violation that a passing repetition could hide. The repetition's verdict replaces the run's, and the
+//! first execution is kept as a trial.
 
 use super::lab::{Lab, Purpose};
 use super::vary::{self, on_behalf_of};
@@ -19,7 +20,7 @@ use crate::world::WorldKind;
 use chaos_checker::Budget;
 use chaos_node::{Nanos, NodeId};
 
-/// The number of other boots in which a node must have exited too, before its workload is blamed.
+/// The number of further boots in which a node must also exit, before the exit is attributed to an error in the workload.
 const BOOTS: usize = 8;
 
 pub(super) async fn after_stall(lab: &Lab, run: Case) -> (Case, Option<Diagnostic>) {
@@ -31,9 +32,9 @@ pub(super) async fn after_stall(lab: &Lab, run: Case) -> (Case, Option<Diagnosti
     (run, None)
 }
 
-/// A failure that began after chaos had advanced the date counts if it also occurs without that jump. The control equals the
-/// run up to the jump, so it has the run's earlier violations too. Data may expire during that wait as well, so a violation about
-/// data needs the opposite control: the jump without the faults.
+/// Resolves failures that began after chaos advanced the wall clock. Such a failure counts if it also occurs in a control without
+/// the jump, which equals the run up to that point. Data may expire during that control's wait too, so a violation about data needs
+/// the opposite control: the jump without the faults.
 pub(super) async fn after_date_jump(lab: &Lab, run: Case) -> Case {
     let (of_data, others): (Vec<_>, Vec<_>) =
         doubted_by_date(&run).into_iter().partition(|violation| !violation.events.is_empty());
@@ -58,7 +59,7 @@ pub(super) async fn after_date_jump(lab: &Lab, run: Case) -> Case {
         lab.forget(&unseen);
         return run;
     }
-    // The jump may have ended a lease, for which the control waits in vain.
+    // The control may time out on a lease that only the jump let expire, so violations that only the control has become unknown.
     let mut waited = Vec::from_iter(control.violations().map(|own| own.property));
     waited.retain(|property| !recurs(*property) && !run.violates(*property));
     let reason =
@@ -88,7 +89,7 @@ async fn keeps_data_for_a_day(lab: &Lab, run: &Case, doubted: &[Violation]) -> b
     control.is_some_and(|control| control.status() == Status::Valid)
 }
 
-/// The violations that do not count because they followed a jump of the date.
+/// The violations that were reported as unknown because they followed a jump of the wall clock.
 fn doubted_by_date(run: &Case) -> Vec<Violation> {
     let is_jump = |payload: &Payload| {
         matches!(payload, Payload::Note(Note::Diagnostic(Diagnostic::DateAdvanced { .. })))
@@ -108,7 +109,7 @@ fn unknown_properties(run: &Case) -> Vec<Property> {
     unknown.map(|outcome| outcome.property).collect()
 }
 
-/// The same plan with the smallest baseline, if the run is unknown after most of its requests were those of the baseline.
+/// The run's plan with a minimal baseline, if the run is unknown and the baseline's many requests may have used up a quota.
 pub(super) fn with_fewer_probes(run: &Case) -> Option<Plan> {
     let baseline = &run.plan.baseline;
     let probes = baseline.operations.len() * baseline.streak as usize
@@ -124,7 +125,8 @@ pub(super) fn with_fewer_probes(run: &Case) -> Option<Plan> {
     has_error.then_some(plan)
 }
 
-/// A node that exits in this first boot, and serves in another, has crashed. One that always exits is described wrongly.
+/// Resolves a run in which a node exited during the first boot. If the node starts in a boot with another seed, its exit was a
+/// crash. If it always exits, the workload describes it wrongly, and the verdict stays unknown.
 pub(super) async fn after_boot(lab: &Lab, mut run: Case) -> Case {
     if run.status() != Status::Unknown || !run.plan.oracle.checks.contains(&Property::NO_CRASH) {
         return run;
@@ -144,8 +146,8 @@ pub(super) async fn after_boot(lab: &Lab, mut run: Case) -> Case {
     run
 }
 
-/// A fault during the boot precedes the baseline, so a node that it has broken for good would be no loss. If more works after
-/// a boot without faults, the run is repeated with that baseline.
+/// Resolves a run with a fault during the boot. That fault precedes the baseline, so a node that it broke for good would go
+/// unnoticed. If more operations succeed after a fault-free boot, the run is repeated with that boot's baseline.
 pub(super) async fn after_startup_faults(lab: &Lab, run: Case) -> Case {
     let samples = |case: &Case| Some(Samples::of(&case.execution, Stage::Operations)?.1);
     let is_in_doubt = run.status() == Status::Valid
@@ -177,7 +179,7 @@ pub(super) fn only_boot(plan: &Plan, checks: Vec<Property>) -> Plan {
         .with_duration(Nanos::from_millis(100))
 }
 
-/// The nodes that listened when a boot failed, or else those that had exited.
+/// The nodes that were listening when a boot failed, or, if `listens` is false, the nodes that had exited.
 fn boot_samples(case: &Case, listens: bool) -> Vec<NodeId> {
     let samples =
         Samples::of(&case.execution, Stage::Boot).into_iter().flat_map(|(_, boot)| boot.after);
@@ -187,7 +189,7 @@ fn boot_samples(case: &Case, listens: bool) -> Vec<NodeId> {
         .collect()
 }
 
-/// Whether each unknown property would have a verdict without the waits for a CPU and the frames that chaos lost.
+/// Whether a run is unknown only because of the host: without scheduling lag and dropped network frames, each property has a verdict.
 pub fn is_only_stalled(run: &Case, world: WorldKind) -> bool {
     // A run that was cut short may have another cause beside the stall, such as a crash during the boot.
     if world.is_deterministic()
@@ -198,7 +200,7 @@ pub fn is_only_stalled(run: &Case, world: WorldKind) -> bool {
     }
     let is_unknown = |verdict: &Verdict| matches!(verdict, Verdict::Unknown(_));
     let checks = unknown_properties(run);
-    // No stall excuses these, and they may be slow or run a program.
+    // A stall never makes these two properties unknown, and checking them again may be slow or run a user's program.
     if checks.contains(&Property::INVARIANTS) || checks.contains(&Property::LINEARIZABLE) {
         return false;
     }

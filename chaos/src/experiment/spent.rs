@@ -1,4 +1,4 @@
-//! What a run and its trials have cost, which the search charges.
+//! The cost of a run and its trials, which the search charges against its budget.
 
 use super::lab::Purpose;
 use crate::facts::Recorded;
@@ -7,16 +7,16 @@ use crate::finding::Id;
 use crate::plan::Silence;
 use serde::{Deserialize, Serialize};
 
-/// Trials that ask about the system rather than about one run. A campaign executes each once, and repeats it only within
-/// a share of its cost.
+/// Trials that answer a question about the system rather than about one run. A campaign executes each probe once, and repeats it
+/// only while probes stay below a fixed share of the campaign's cost.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Probe {
     Throughput,
     Terminal,
-    /// A run has waited for its whole time, and had this failure.
+    /// A run waited for the maximum time without recovering, and had the failure with this id.
     Wait(Id),
-    /// Trials have shown that a failure with these suspects is this accepted finding.
+    /// Trials have shown that a failure with the id `suspected` is the accepted `finding`.
     Acceptance {
         suspected: Id,
         finding: Id,
@@ -29,14 +29,14 @@ pub enum Probe {
     },
 }
 
-/// Only exact runs have a [cost](crate::facts::work::Work::cost).
+/// The [cost](crate::facts::work::Work::cost) of a run and its trials. It is zero except in deterministic mode.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Spent {
-    /// Of the run, and of the trials that are no probes.
+    /// The cost of the run, and of its trials other than probes.
     pub cost: u64,
     pub probe_cost: u64,
-    /// Those that have concluded.
+    /// The probes that this run has concluded, which later runs may skip.
     pub probes: Vec<Probe>,
     /// Whether the run is unknown only because it stopped waiting at a known finding.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
@@ -52,7 +52,7 @@ impl Spent {
         }
     }
 
-    /// Books the cost since an `earlier` one as that of this probe.
+    /// Records a finished probe, and moves all cost that was added since the total was `earlier` from `cost` to `probe_cost`.
     pub(super) fn conclude(&mut self, probe: Probe, earlier: u64) {
         self.probe_cost += self.cost - earlier;
         self.cost = earlier;

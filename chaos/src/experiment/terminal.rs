@@ -1,7 +1,7 @@
-//! A log that may be incomplete proves nothing about `never_logged` or an election.
+//! Reruns a plan with a terminal as standard output, because a buffered log may lack lines that `never_logged` or election checks need.
 //!
-//! Nearly every runtime flushes each line that it writes to a terminal. Nodes have none by default, because loggers change
-//! their format for it. So a trial with a terminal never makes its run valid, and the warning stays.
+//! Nearly every runtime flushes each line that it writes to a terminal. Nodes have no terminal by default, because loggers change
+//! their format for one. So a trial with a terminal never makes its run valid, and the warning about buffering stays.
 
 use super::excuses::{Excuse, Explanation};
 use super::lab::{Lab, Purpose};
@@ -22,7 +22,7 @@ const OF_ROLES: [Property; 5] = [
     Property::TERMINATION,
 ];
 
-/// The plan of a run with a terminal, if that may show more of its log.
+/// The run's plan with a terminal for each node. `None` unless the run found a buffered log and had no terminal.
 fn with_terminal(run: &Case) -> Option<Plan> {
     let is_buffered = |diagnostic: Diagnostic| matches!(diagnostic, Diagnostic::LogBuffered { .. });
     if !Note::diagnostics(&run.execution).any(is_buffered) {
@@ -32,7 +32,7 @@ fn with_terminal(run: &Case) -> Option<Plan> {
     (plan.target.server_mut()?.terminal.replace(true) != Some(true)).then_some(plan)
 }
 
-/// A node that seems to lead or to follow wrongly may only have its latest line in a buffer.
+/// The excuse that a node only seems to have the wrong role, because its latest log line is still in a buffer.
 pub(super) const EXCUSE: Excuse = Excuse {
     purpose: Purpose::Terminal,
     suspects: |run| OF_ROLES.into_iter().filter(|property| run.violates(*property)).collect(),
@@ -43,7 +43,7 @@ pub(super) const EXCUSE: Excuse = Excuse {
     },
 };
 
-/// Looks for forbidden lines that a valid run may have kept in a buffer.
+/// Reruns a valid run with a terminal, to look for lines that `never_logged` forbids and that a buffer may have hidden.
 pub(super) async fn probe(lab: &Lab, run: &Case) -> Option<()> {
     let forbids =
         run.plan.oracle.invariants.iter().any(|invariant| invariant.never_logged.is_some());

@@ -16,15 +16,15 @@ use chaos_node::{APIS, LOCK, Nanos, Op, Rng, SUBMIT, Values};
 use chaos_property::{Execution, FaultRecord, Operation, Timeline};
 use std::collections::BTreeMap;
 
-/// The slowdown that is reported.
+/// The smallest slowdown, as a factor, that is reported.
 const FACTOR: u64 = 3;
-/// Pools and circuit breakers get this time before the burst.
+/// The idle time before the burst, in which connection pools and circuit breakers can recover.
 const REST: Nanos = Nanos::from_secs(30);
-/// The operations that make the end of a run slow.
+/// The number of slow operations at the end of a run from which its throughput is measured.
 const SAMPLES: usize = 10;
-/// The writes of a burst.
+/// The number of writes in a burst.
 const BURST: usize = 200;
-/// The times that are measured. A shorter one may be a single reconnection.
+/// The range of durations that are measured for a burst. A shorter delay may be a single reconnection.
 const SHORTEST: Nanos = Nanos::from_secs(1);
 const LONGEST: Nanos = Nanos::from_secs(60);
 
@@ -79,7 +79,7 @@ fn ends_slowly(execution: &Execution) -> Option<bool> {
     Some(is_slower || time_per_late_job(&operations, healed).is_some())
 }
 
-/// The time that a job took while the run's backlog was worked off, if it had one.
+/// The average time per job while the system worked off its backlog after the faults. `None` if the run had no backlog.
 pub fn backlog_pace(plan: &Plan, execution: &Execution) -> Option<Nanos> {
     if plan.load.read != SUBMIT.read {
         return None;
@@ -96,7 +96,7 @@ fn time_per_late_job(operations: &[Operation<'_>], healed: u64) -> Option<Nanos>
     }
     late.sort_unstable();
     let middle_half = Nanos(late[late.len() * 3 / 4] - late[late.len() / 4]);
-    // A worker that was only absent does its backlog at once.
+    // A backlog that is done within a second shows only that a worker was absent, and not that it is slow.
     (middle_half > SHORTEST).then(|| middle_half * 2 / late.len() as u64)
 }
 
@@ -115,7 +115,7 @@ fn confirmations<'a>(operations: &[Operation<'a>]) -> BTreeMap<&'a Value, u64> {
 
 fn with_burst(Case { plan: run, execution, .. }: &Case) -> Option<Plan> {
     let server = run.target.server()?;
-    // The owners of locks wait for each other.
+    // A lock API gets no burst, because its clients wait for each other.
     let api = APIS.iter().find(|api| api.name == server.api && api.name != LOCK.name)?;
     let mut plan = run
         .as_executed(execution)
@@ -143,7 +143,7 @@ fn with_burst(Case { plan: run, execution, .. }: &Case) -> Option<Plan> {
         plan.load.clients[client].operations.push(PlannedOperation { at, op, ..run.read_of(key) });
     }
     if api.name == SUBMIT.name {
-        // Every second `confirm` asks for one of the last jobs.
+        // Poll with `confirm` at growing intervals. Every other `confirm` asks about one of the latest jobs.
         let times = std::iter::successors(Some(SHORTEST), |time| {
             Some(*time + *time / 20).filter(|next| *next < LONGEST)
         });
@@ -158,7 +158,7 @@ fn with_burst(Case { plan: run, execution, .. }: &Case) -> Option<Plan> {
     Some(on_behalf_of(run, "throughput", plan))
 }
 
-/// Writes per minute, until one in the second half of the burst was done. A job is done when it is confirmed.
+/// The throughput of the burst in writes per minute: the best average up to any write in its second half. A job counts when confirmed.
 fn rate(Case { plan, execution, .. }: &Case) -> Option<u64> {
     let span =
         (execution.phases.ready? + plan.schedule.duration - LONGEST).0..execution.phases.healed?.0;

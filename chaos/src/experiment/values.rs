@@ -1,7 +1,7 @@
-//! Measures how long the values may be that a program stores.
+//! Measures the maximum size of the values that a program stores.
 //!
-//! A program that refuses or cuts a long value has reached its limit, and one that exits at the first text takes only
-//! numbers. But one that stores short texts must survive a long one.
+//! A program that refuses or truncates a long value has reached its limit, and one that exits at the first text value accepts only
+//! numbers. Neither is a failure. But a program that stores short texts must not crash on a long one.
 
 use super::lab::{Lab, Purpose};
 use super::vary::on_behalf_of;
@@ -16,11 +16,11 @@ use chaos_node::{Nanos, Op, Value, is_compare_and_set};
 use chaos_property::{Execution, Timeline};
 use std::cmp::Reverse;
 
-/// A read may lag behind its write.
+/// The delay before a value is read back, because a read may lag behind its write.
 const LAG: Nanos = Nanos::from_millis(50);
 const LIMIT: Nanos = Nanos::from_secs(60);
 
-/// For each range of sizes, two numbers whose values are near its upper end. The shortest come first.
+/// For each range of sizes, shortest first, two numbers that the client pads to values near the top of that range.
 fn rounds() -> impl Iterator<Item = [u64; 2]> {
     (1..=SIZE_RANGES).rev().map(|first| {
         let mut numbers: Vec<_> = (0..100).map(|turn| first + turn * SIZE_RANGES).collect();
@@ -33,7 +33,7 @@ fn text(number: u64) -> Value {
     Value::Text(number.to_string())
 }
 
-/// The trial on the cluster of this run: one client writes ever longer values, and reads each back.
+/// The plan of the measurement, on the cluster of `run`: one client writes ever longer values, and reads each back.
 pub fn plan(workload: &Workload, run: &Plan) -> Option<Plan> {
     let (write, key) = (workload.padded_write()?, run.load.final_reads.first()?);
     let mut used = workload.choices.operations.iter().flatten();
@@ -87,13 +87,13 @@ pub fn plan(workload: &Workload, run: &Plan) -> Option<Plan> {
     Some(on_behalf_of(run, "long values", plan))
 }
 
-/// The maximum size for later runs. None if the experiment was stopped.
+/// Measures the maximum size of values for later runs. `None` if the experiment was stopped.
 pub async fn max_size(lab: Lab, plan: Plan) -> Option<u32> {
     let unchecked = plan.clone().with_checks(Vec::new());
     let execution = lab.execute(Purpose::ValueSize, unchecked).await?.execution;
     let size = accepted_size(&execution);
     if size > 0 && execution.nodes.iter().any(|node| node.crashed.is_some()) {
-        // With its check, the trial fails the run.
+        // A long value crashed a node. Repeat the trial with `no-crash` checked, so that the crash is reported as a failure.
         lab.execute(Purpose::ValueSize, plan).await?;
     }
     Some(size)
@@ -113,7 +113,7 @@ fn accepted_size(execution: &Execution) -> u32 {
         0 => 0,
         SIZE_RANGES => MAX_SIZE,
         passed => {
-            // Half of the longest leaves room for appends and longer keys.
+            // Use half of the longest accepted size, to leave room for appends and longer keys.
             let size = (MAX_SIZE >> (2 * (SIZE_RANGES - passed))) / 2;
             size - size % 10_u32.pow(size.ilog10())
         }

@@ -1,21 +1,22 @@
-//! The one definition of "another schedule". Experiments, shrinking and `why` differ only in where it forks.
+//! Derives plans with the same operations and faults but another schedule. Experiments, shrinking and `chaos why` all use this
+//! module, and differ only in the point from which the schedule diverges.
 
 use crate::plan::{Dimension, Keep, Lineage, Machine, Moment, Noise, Plan};
 use chaos_node::{Nanos, Rng};
 
-/// Seeds are short enough to be read aloud.
+/// The upper bound of derived seeds, which keeps them short enough to read aloud.
 const SEEDS: u64 = 1_000_000;
-/// The most by which a neighbour moves a fault.
+/// The maximum time by which `neighbour` moves a fault, in either direction.
 const JITTER: Nanos = Nanos::from_millis(20);
 
-/// From where an execution differs from that of its plan. The later, the more of the original's luck it keeps.
+/// The point from which a new schedule diverges from the original. The later it is, the more of the original interleaving is kept.
 #[derive(Clone, Copy, Debug)]
 pub enum Fork {
-    /// Another node may lead first, and the machine preempts other threads. An edit of the program does that too.
+    /// Diverges during the boot: another node may lead first, and other threads are preempted, as after an edit of the program.
     Boot,
-    /// The cluster boots alike, and all later random choices differ.
+    /// Diverges after the boot: the cluster boots identically, and all later random choices differ.
     Start,
-    /// Only exact runs can fork at a time of the plan. They may drop the rest of the plan there.
+    /// Diverges at this time of the plan (deterministic mode only). With a `Keep`, the rest of the plan may be dropped there.
     At(Nanos, Option<Keep>),
 }
 
@@ -24,7 +25,7 @@ pub fn reschedule(mut plan: Plan, fork: Fork, seed: u64) -> Plan {
     match fork {
         Fork::Boot => {
             (plan.id.seed, plan.exact.noise) = (seed, Vec::new());
-            // A test starts only after the boot.
+            // A test suite starts only after the boot, so it can keep the same boot.
             if let Some(boot) = &mut plan.exact.boot
                 && !plan.target.is_test()
             {
@@ -59,8 +60,8 @@ pub fn seed(original: u64, name: &str) -> u64 {
     Rng::stream(original, name).below(SEEDS)
 }
 
-/// Another schedule from the boot on, and for odd numbers slightly other times of the faults. Neighbours fail about as
-/// often after an edit that fixes nothing. Stored rates depend on this random stream.
+/// A variant of a plan with another schedule from the boot on; odd numbers also shift the faults slightly. An edit that fixes
+/// nothing leaves the failure rate of these variants about the same. Stored rates depend on this random stream.
 pub fn neighbour(original: &Plan, number: u64) -> Plan {
     let mut rng = Rng::stream(original.id.seed, &format!("neighbour {number}"));
     let mut plan = reschedule(original.clone(), Fork::Boot, rng.below(SEEDS));
@@ -75,15 +76,15 @@ pub fn neighbour(original: &Plan, number: u64) -> Plan {
     plan
 }
 
-/// Gives a trial the id of its run, under which it is reported if it has the run's verdict.
+/// Labels a trial's plan with the id of its run, so that a failure of the trial is reported under that run.
 pub(super) fn on_behalf_of(run: &Plan, name: &str, trial: Plan) -> Plan {
     let lineage = Lineage { id: run.run_id(), strategy: name.to_owned(), parent: None };
     trial.with_lineage(Some(lineage))
 }
 
-/// The plan without everything that begins at this time or later.
+/// Truncates a plan: removes the operations and faults that begin at `duration` or later.
 pub(crate) fn until(plan: &Plan, duration: Nanos) -> Plan {
-    // A user's script that exceeds its duration fails, and may take longer once the bug is fixed.
+    // A user's script keeps its time limit: exceeding that is a failure, and the script may take longer once the bug is fixed.
     let limit = if plan.has_written_steps() { plan.schedule.duration } else { duration };
     let mut plan = plan.clone().with_duration(limit);
     for client in &mut plan.load.clients {

@@ -1,6 +1,6 @@
-//! The verdict of a run: that of its worst execution.
+//! Determines the final verdict of a run, which is the worst verdict among the run and its trials.
 //!
-//! A trial that passes never clears a violation, and a trial with a new failure fails it. So the record of a run has its whole
+//! A passing trial never clears a violation, and a trial with a new failure fails the run. So the record of a run has its whole
 //! result, and shards, `--resume` and `--fail-fast` need to know nothing about trials.
 
 use super::excuses::{awaited, settle};
@@ -12,21 +12,22 @@ use crate::diagnostic::Diagnostic;
 use crate::finding::Case;
 
 pub struct Examined {
-    /// The execution that has the verdict.
+    /// The execution whose verdict is reported: the run itself, or one of its trials.
     pub case: Case,
     pub diagnostics: Vec<Diagnostic>,
     pub verification: Option<Verification>,
 }
 
 impl Claim {
-    /// Whether the saved plan itself no longer shows the failure.
+    /// Whether the rerun of the saved plan has a verdict and no longer shows the failure, so that the fix is worth verifying.
     pub fn survives(&self, run: &Case) -> bool {
         run.status() != Status::Unknown
             && !run.failures.iter().any(|failure| self.signature.recurs_in(failure))
     }
 }
 
-/// `claim` is the failure for which the plan of this run was saved. Most runs need no trial.
+/// Executes the trials that a run needs (most need none), and returns its final verdict. If the run replays a saved failure,
+/// `claim` describes that failure, and its fix is verified.
 pub async fn examine(lab: Lab, run: Case, claim: Option<Claim>) -> Examined {
     let accepted = &lab.context.accepted;
     lab.learn(&run);
@@ -61,7 +62,7 @@ pub async fn examine(lab: Lab, run: Case, claim: Option<Claim>) -> Examined {
     diagnostics.extend(super::throughput::compare(&lab, &case).await);
     for (purpose, trial) in lab.kept() {
         let trial = match purpose {
-            // These were settled with the run itself.
+            // The failures of these trials were already handled above, as part of the run itself.
             Purpose::Run
             | Purpose::AfterJobs
             | Purpose::WholeWait
@@ -93,7 +94,7 @@ pub async fn examine(lab: Lab, run: Case, claim: Option<Claim>) -> Examined {
     Examined { case, diagnostics, verification }
 }
 
-/// A failure that is certainly new says more than one that only could not be shown to be accepted.
+/// Orders cases by severity. A certainly new failure ranks above one that may be an accepted finding, but was not shown to be.
 fn severity(lab: &Lab, case: &Case) -> impl Ord {
     (case.is_new(&lab.context.accepted), case.open().next().is_some())
 }

@@ -1,11 +1,11 @@
-//! Verifies a fix. Any edit changes the schedule of a run, so one run that passes shows nothing.
+//! Verifies a fix. Any edit changes the schedule of a run, so a single passing run shows nothing. A fix must meet five conditions:
 //!
-//! 1. So many neighbours of the counterexample pass that chance cannot explain it, given their
+//! 1. Enough neighbours of the counterexample (the same plan in other schedules) pass to rule out chance, given their
 //!    [earlier rate](super::measurement).
-//! 2. They have the [evidence](Witness) that the failure could have shown, and [its faults](NeededFaults) take effect.
-//! 3. The original plan passes too, because half a fix may cover just the counterexample.
-//! 4. So do runs with the finding's faults at the [I/O points that the fix has added](PointSearch).
-//! 5. So do the [new runs](Claim::judge_new_run) of the campaign around it.
+//! 2. Those runs have [evidence](Witness) that they could have shown the failure, and [its faults](NeededFaults) take effect.
+//! 3. The unshrunk plan passes too, because an incomplete fix may cover just the counterexample.
+//! 4. Runs pass that inject the finding's faults at the [I/O points that the fix has added](PointSearch).
+//! 5. The [new runs](Claim::judge_new_run) of the surrounding campaign pass.
 
 use super::excuses::{settle, without_faults};
 use super::lab::{Lab, Purpose};
@@ -27,36 +27,36 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 
-/// The numbers of trials in a verification.
+/// How thorough a verification is.
 #[derive(Clone, Copy, Debug)]
 pub struct Effort {
-    /// The limit for a rare failure, except in the simulator.
+    /// The maximum number of passing schedules to demand for a rare failure. The simulator ignores this limit.
     max_passes: u64,
     /// Whether any other new failure leaves the fix unverified. An edit may have traded one bug for another.
     must_be_clean: bool,
 }
 
 impl Effort {
-    /// Every campaign pays this for each of its regressions.
+    /// The low effort for saved regressions, each of which every campaign verifies again.
     pub const REGRESSION: Effort = Effort { max_passes: 50, must_be_clean: false };
     pub const REQUESTED: Effort = Effort { max_passes: MAX_PASSES, must_be_clean: true };
 }
 
-/// The neighbours that must pass even if the failure was certain. They precede the original plans.
+/// The minimum number of other schedules that must pass, even for a failure that always occurred. They run before the unshrunk plans.
 const MIN_PASSES: u64 = 8;
-/// The schedules of each original plan. The first is its own.
+/// The number of schedules in which each unshrunk plan is executed. The first is its original schedule.
 const ORIGINAL_SCHEDULES: u64 = 2;
 
 const OTHER_FAILURE: &str = "another failure occurred, so fix or accept that first";
 
-/// What a verification reports while it runs.
+/// A progress event that a verification reports while it runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Milestone {
-    /// One more of its [trials](Verification::trials) counts.
+    /// One more of the verification's [trials](Verification::trials) has finished.
     Trial,
-    /// So many neighbours have passed.
+    /// The counterexample has passed in this number of other schedules.
     Schedules(u64),
-    /// The original plans have passed.
+    /// The original, unshrunk plans have passed.
     Originals,
 }
 
@@ -67,52 +67,52 @@ pub struct Claim {
     pub before: Option<Rate>,
     pub witnesses: BTreeSet<Witness>,
     pub faults: NeededFaults,
-    /// The other plans that have shown it.
+    /// The other plans that have shown the failure, such as the run before it was shrunk.
     pub originals: Vec<Plan>,
-    /// The plans of a few seeds for a regression, whose campaign may have hardly any other run.
+    /// Plans from a few new seeds. A saved regression needs them, because its campaign may have hardly any other run.
     pub new_runs: Vec<Plan>,
-    /// The result of an interrupted verification, whose neighbours are not repeated.
+    /// The partial result of an interrupted verification, whose schedules are not executed again.
     pub earlier: Verification,
     pub effort: Effort,
-    /// None if the I/O points of the failing program are not known.
+    /// The I/O points that the program reached before the fix. `None` if they are not known.
     pub points: Option<Arc<dyn KnownPoints>>,
-    /// Why no result can verify a fix, such as that nothing has changed.
+    /// A reason why the fix cannot count as verified even if all trials pass, for example that the program has not changed.
     pub objection: Option<String>,
 }
 
-/// The I/O points that the failing program has reached.
+/// The I/O points (moments before a file change or a send) that the program reached before the fix.
 pub trait KnownPoints: Send + Sync {
-    /// None if no fault of the finding can wait for a point.
+    /// Starts a search of the I/O points that the fix has added. `None` if no fault of the finding can be triggered at an I/O point.
     fn search(&self, counterexample: &Plan) -> Option<Box<dyn PointSearch>>;
 }
 
 /// Proposes runs with the finding's faults at the I/O points that a fix has added.
 pub trait PointSearch: Send {
-    /// Takes any execution of the present program. That of a proposal must come before the next proposal.
+    /// Learns I/O points from any execution of the fixed program. Each proposed plan must be observed before the next `propose`.
     fn observe(&mut self, case: &Case);
 
-    /// None once each new point has had its faults.
+    /// The next plan to execute. `None` once the faults have been tried at each new I/O point.
     fn propose(&mut self) -> Option<Plan>;
 
-    /// The number of faults whose point no run has reached again.
+    /// The number of faults that could not be injected, because no run reached their I/O point again.
     fn missed(&self) -> u64;
 }
 
 impl Claim {
-    /// How many trials a right fix takes, apart from controls.
+    /// The number of trials that the verification of a correct fix takes, apart from controls.
     pub fn trials(&self, world: WorldKind) -> u64 {
         self.schedules(world)
             + ORIGINAL_SCHEDULES * self.originals.len() as u64
             + self.new_runs.len() as u64
     }
 
-    /// How many neighbours of its plan must pass.
+    /// The number of other schedules in which the counterexample must pass.
     pub fn schedules(&self, world: WorldKind) -> u64 {
         let max = if world.is_quick() { MAX_PASSES } else { self.effort.max_passes };
         self.before.and_then(Rate::passes_needed).unwrap_or(0).clamp(MIN_PASSES, max)
     }
 
-    /// What a run of the search adds to the verification.
+    /// What one ordinary run of the campaign contributes to the verification, to be merged with `add_new_run`.
     pub fn judge_new_run(
         &self,
         Examined { case, diagnostics, .. }: &Examined,
@@ -141,7 +141,7 @@ impl Claim {
         }
     }
 
-    /// A test that skips itself whenever it would fail passes in all other schedules.
+    /// A message if a test that had failed did not pass in `case`. Otherwise a test that skips itself instead of failing would look fixed.
     fn skipped_test(&self, case: &Case) -> Option<String> {
         let mut tests = self.witnesses.iter().filter(|witness| matches!(witness, Witness::Test(_)));
         tests.find(|test| !test.is_in(case)).map(Witness::to_string)
@@ -189,7 +189,7 @@ pub struct Verification {
 }
 
 impl Verification {
-    /// Its trials that count. Controls do not, and neither do original plans without a verdict.
+    /// The number of trials so far, for showing progress. It excludes controls, and unshrunk plans that had no verdict.
     pub fn trials(&self) -> u64 {
         self.now.of + self.inconclusive + self.original.of + self.at_new_points.of
     }
@@ -215,7 +215,7 @@ impl Verification {
         self.missing = self.missing.take().or_else(|| run.missing.clone()).or(has_no_verdict);
     }
 
-    /// Keeps the faults that took no effect in a further execution either.
+    /// Narrows `ineffective_faults` to those that took no effect in a further execution either.
     fn keep_ineffective(&mut self, further: &BTreeMap<String, String>) {
         self.ineffective_faults.retain(|fault, _| further.contains_key(fault));
         for (fault, attempt) in &mut self.ineffective_faults {
@@ -229,7 +229,7 @@ impl Verification {
         !self.has_failed() && self.doubt().is_none()
     }
 
-    /// Why it verifies no fix, although the failure did not occur.
+    /// The reason why the fix is not verified, although the failure did not occur. `None` if it is verified, or if it failed.
     pub fn doubt(&self) -> Option<String> {
         Some(match self.before.map(Rate::passes_needed) {
             _ if self.has_failed() => return None,
@@ -258,21 +258,21 @@ impl Verification {
         })
     }
 
-    /// An edit may only have turned the failure into a hang. So the neighbours without a verdict must be at most a quarter
-    /// of those that would have failed before.
+    /// Whether too many schedules were inconclusive: more than a quarter of the number that would have failed before the fix. The
+    /// edit may then only have turned the failure into a hang.
     fn may_hide_failures(&self) -> bool {
         let before = self.before.unwrap_or(Rate { failed: 1, of: 1 });
         let all = self.now.of.saturating_add(self.inconclusive);
         self.inconclusive.saturating_mul(before.of) > all.saturating_mul(before.failed) / 4
     }
 
-    /// The percentage of schedules that may still fail. Those without a verdict count as failures.
+    /// An upper bound on the percentage of schedules that still fail. Inconclusive schedules count as failures.
     pub fn possible_rate(&self) -> u64 {
         let plus = |count: u64| count.saturating_add(self.inconclusive);
         Rate { failed: plus(self.now.failed), of: plus(self.now.of) }.upper_bound()
     }
 
-    /// What else was tried, and what it leaves open, as sentences.
+    /// Sentences for the report: what was tried besides other schedules, and what remains unverified.
     pub fn scope(&self) -> String {
         let mut sentences = Vec::new();
         if let (Rate { failed: 0, of: of @ 1.. }, false) = (
@@ -341,8 +341,8 @@ impl fmt::Display for Verification {
     }
 }
 
-/// `run` is the counterexample, which no longer fails. Also returns the trial that refutes the claim, or else one
-/// with another failure.
+/// Verifies a fix. `run` is the execution of the counterexample, which no longer fails. Also returns the trial in which the failure
+/// recurred, or else a trial with another failure.
 pub(super) async fn verify(lab: &Lab, run: &Case, claim: &Claim) -> (Verification, Option<Case>) {
     let mut verifier = Verifier {
         lab,
@@ -362,7 +362,7 @@ pub(super) async fn verify(lab: &Lab, run: &Case, claim: &Claim) -> (Verificatio
     };
     let needed = claim.schedules(lab.context.world);
     verifier.neighbours(MIN_PASSES).await;
-    // Half a fix passes all neighbours, so the original plan need not wait for the rest of them.
+    // Run the unshrunk plans early: an incomplete fix may pass every schedule of the counterexample, and fail only there.
     let is_early = verifier.is_open() && verifier.unseen.is_empty();
     if is_early {
         verifier.originals().await;
@@ -399,10 +399,10 @@ struct Verifier<'a> {
     run: &'a Case,
     claim: &'a Claim,
     result: Verification,
-    /// The witnesses that no neighbour has had yet.
+    /// The required evidence, such as a test that passes or an operation that succeeds, that no trial has shown yet.
     unseen: BTreeSet<Witness>,
     refutation: Option<Case>,
-    /// The first of the other plans with any failure that is not accepted.
+    /// The first trial of a plan other than the counterexample that has any failure which the workload does not accept.
     unrelated: Option<Case>,
     points: Option<Box<dyn PointSearch>>,
 }
@@ -412,7 +412,7 @@ impl Verifier<'_> {
         self.refutation.is_none() && self.result.is_promising()
     }
 
-    /// Whether a trial shows the failure. None if it could not have.
+    /// Records a trial, and returns whether the failure recurred in it. `None` if the trial could not have shown the failure.
     fn judge(&mut self, trial: Case) -> Option<bool> {
         let Claim { signature, witnesses, .. } = self.claim;
         let result = TrialResult::of(&trial, signature, witnesses, &self.lab.context.accepted);
@@ -439,7 +439,7 @@ impl Verifier<'_> {
         Some(result.is_recurrence())
     }
 
-    /// Goes on until so many have a verdict.
+    /// Executes the counterexample in other schedules, until `needed` of them have a verdict or one refutes the fix.
     async fn neighbours(&mut self, needed: u64) {
         let passed = self.result.now.of;
         let first = passed + self.result.inconclusive;
@@ -475,7 +475,8 @@ impl Verifier<'_> {
         }
     }
 
-    /// A right fix may refuse an operation during a fault, as an isolated leader must. But it serves it without faults.
+    /// Looks for the missing witnesses in a control without faults. A correct fix may refuse an operation during a fault, as an
+    /// isolated leader must, but it has to serve that operation without faults.
     async fn evidence(&mut self) {
         if !self.unseen.is_empty()
             && let Some(calm) = self.lab.execute(Purpose::Control, without_faults(self.run)).await
@@ -512,7 +513,7 @@ impl Verifier<'_> {
         }
     }
 
-    /// A trial with other faults than the counterexample gets the controls and acceptances of any run.
+    /// Like `judge`, for a trial with other faults than the counterexample. It first goes through excuses and acceptance, like any run.
     async fn judge_other(&mut self, trial: Case, accepted: &mut Vec<Id>) -> Option<bool> {
         let (trial, doubts) = settle(self.lab, trial).await;
         self.result.missing = unproven_acceptance(&doubts);

@@ -1,6 +1,6 @@
-//! The positive control: a workload that passes after all nodes have lost their files cannot see a loss of data.
+//! The positive control, which erases the files of all nodes. If the checks still pass, the workload cannot detect a loss of data.
 //!
-//! The violation that it causes is no finding.
+//! The violation that this control causes is expected, and is not reported as a finding.
 
 use super::lab::{Lab, Purpose};
 use crate::check::control::without_faults;
@@ -18,13 +18,13 @@ use chaos_property::Phases;
 const WRITES: usize = 8;
 const TIME_TO_WRITE: Nanos = Nanos::from_secs(30);
 
-/// The control for the workload of this plan. None unless its clients store data in a server of the user's.
+/// The plan of the positive control, derived from an ordinary plan. `None` unless clients store data in a user's server.
 pub fn plan(ordinary: &Plan) -> Option<Plan> {
     let server = ordinary.target.server().filter(|server| !server.client.is_none())?;
     if ordinary.oracle.allowed_loss == Some(AllowedLoss::Messages) {
         return None;
     }
-    // Owners release their locks, which leaves nothing to lose.
+    // A lock API has no data to lose, because clients release their locks.
     let api = APIS.iter().find(|api| api.name == server.api && api.name != LOCK.name)?;
     let mut operations: Vec<_> = ordinary.operations().cloned().collect();
     if operations.is_empty() {
@@ -32,7 +32,7 @@ pub fn plan(ordinary: &Plan) -> Option<Plan> {
     }
     let is_planned = |f| operations.iter().any(|planned| planned.op.f == f);
     let write = api.operations.iter().find(|known| !known.reads && is_planned(known.f))?;
-    // Additions must not cancel each other out.
+    // Keep only positive increments of a counter, so that they cannot sum to zero.
     operations
         .retain(|planned| planned.op.f == write.f && !matches!(planned.op.value, Value::Int(..=0)));
     operations.sort_by_key(|operation| operation.at);
@@ -76,7 +76,7 @@ pub fn plan(ordinary: &Plan) -> Option<Plan> {
     Some(plan)
 }
 
-/// Operations like those of a script: what its steps submit, and what its baseline tries.
+/// Operations for a plan without planned clients: those that its script submits, or else samples of its baseline operations.
 fn without_clients(plan: &Plan, api: &Profile) -> Vec<PlannedOperation> {
     let mut all = Vec::new();
     for step in plan.script() {
@@ -101,7 +101,8 @@ fn without_clients(plan: &Plan, api: &Profile) -> Vec<PlannedOperation> {
     all.into_iter().map(|op| PlannedOperation { op, ..plan.read_of(&Value::Nil) }).collect()
 }
 
-/// A wipe also resets terms and promises, which shows nothing about the data of clients.
+/// Whether a property checks the nodes rather than clients' data. A wipe may violate it, for example by resetting terms, without
+/// showing that a loss of data is detected.
 fn is_about_nodes(property: Property) -> bool {
     let others = [
         Property::ELECTION_SAFETY,
@@ -118,10 +119,10 @@ fn is_about_nodes(property: Property) -> bool {
     property.has(Trait::LimitsRate) || groups.iter().any(|group| group.contains(&property))
 }
 
-/// None if a check has noticed the loss.
+/// Executes the positive control. Returns a warning if no check noticed the loss, or if the control was inconclusive.
 pub async fn control(lab: Lab, plan: Plan) -> Option<Diagnostic> {
     let mut trial = lab.execute(Purpose::Control, plan.clone()).await?;
-    // A start with an empty directory may take as long as the first one.
+    // A restart with an empty directory may take as long as the first boot, so retry with a longer timeout if needed.
     let Phases { ready, recovered, .. } = trial.execution.phases;
     if let (Some(boot), None) = (ready.filter(|boot| *boot > plan.oracle.recovery), recovered) {
         trial = lab

@@ -11,15 +11,15 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::fmt;
 
-/// Tests, commands and assertions are named by their [`flaw`].
+/// An event that must occur in a run before its pass counts as evidence of a fix. Names are normalized by [`flaw`].
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Witness {
-    /// This test passes.
+    /// The test with this name passes.
     Test(String),
-    /// This command of a template passes.
+    /// The command with this name, from a test template, passes.
     Command(String),
-    /// This assertion holds, or is still in the program if it need not be reached.
+    /// The assertion with this name holds. One that need not be reached only has to be still declared in the program.
     Assertion(String),
     /// An operation of this kind succeeds, on this key if the violation is about one.
     Operation {
@@ -30,7 +30,7 @@ pub enum Witness {
 }
 
 impl Witness {
-    /// Those of a failure: the test or assertion that failed, or else the operations that succeeded in its execution.
+    /// The witnesses of a failure: the test or assertion that failed, or else the operations that succeeded in its execution.
     pub fn of(case: &Case, signature: &Signature) -> BTreeSet<Witness> {
         let Some(violation) = signature.violation(&case.plan, &case.execution, &case.outcomes)
         else {
@@ -45,7 +45,7 @@ impl Witness {
             named.extend(Witness::of_failed_command(&name));
             named.retain(|witness| !witness.results(case).is_empty());
             if let Some(failure) = case.find(signature) {
-                // An accepted subtest may go on failing their parent.
+                // Do not demand that the parent test passes, because an accepted subtest may keep failing it.
                 if failure.wider.is_some() {
                     named.clear();
                 }
@@ -53,7 +53,7 @@ impl Witness {
             }
             return named;
         }
-        // Other keys, such as the ids that a server issues, differ from run to run.
+        // Use only the keys that the plan names. Other keys, such as ids that a server issues, differ from run to run.
         let planned: BTreeSet<_> =
             case.plan.load.final_reads.iter().map(ToString::to_string).collect();
         let named =
@@ -70,14 +70,14 @@ impl Witness {
         successes(case).filter_map(witness).collect()
     }
 
-    /// The test that the flaw of a test command names, if any.
+    /// The test that the flaw of a failed test command names. `None` if the flaw is only a timeout, an exit status or a signal.
     pub fn of_failed_command(flaw: &str) -> Option<Witness> {
         let is_unnamed =
             flaw == "timeout" || flaw.starts_with("exit-status-") || flaw.starts_with("signal-");
         (!is_unnamed).then(|| Witness::Test(flaw.trim_prefix("timeout-in-").to_owned()))
     }
 
-    /// For a plan with other keys.
+    /// The same witness without its key, for use with a plan that has other keys.
     #[must_use]
     pub fn on_any_key(self) -> Witness {
         match self {
@@ -94,7 +94,7 @@ impl Witness {
         }
     }
 
-    /// Whether its test, command or assertion passed, for each time that it has a result.
+    /// The results (`true` for a pass) that this test, command or assertion had in an execution. Empty if it never ran.
     fn results(&self, Case { execution, .. }: &Case) -> BTreeSet<bool> {
         let mut results = BTreeSet::new();
         let mut add = |witness: fn(String) -> Witness, name: &str, has_passed: bool| {
@@ -134,7 +134,7 @@ impl Witness {
                 }
             }
         }
-        // The failed run ended before it met the test's namesakes, so any of them may be the one.
+        // Several tests share this short name, and the failed run ended too early to tell them apart, so all of them must pass.
         if results.is_empty() && namesakes.len() > 1 {
             results.insert(!namesakes.contains(&false));
         }
@@ -153,7 +153,7 @@ fn key_of(event: &Event) -> Option<String> {
     event.key.as_ref().filter(|key| !key.is_nil()).map(|key| bare(key).to_string())
 }
 
-/// Says that it is missing.
+/// Formats the message that this witness is missing from a run.
 impl fmt::Display for Witness {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

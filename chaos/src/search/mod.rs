@@ -1,10 +1,11 @@
 //! The search for failures: which plans a campaign runs.
 //!
-//! [`generators`] only propose plans. The [`schedule`] shares the cost of the campaign among them, and the [`ledger`]
-//! knows what was tried.
+//! The [`generators`] only propose plans. The [`schedule`] divides the campaign's budget among them, and the [`ledger`] records
+//! which situations have been tried.
 //!
-//! Results are folded in the order of the runs, and a proposal sees only those that lie some way back. So the plans
-//! are the same however many runs execute at once. In real time and in the simulator, no plan depends on a result.
+//! Results are applied ("folded") in the order of the runs, and a proposal ignores the latest ones, whose number depends only on
+//! its index. So the plans do not depend on how many runs execute at once. In real time and in the simulator, no plan depends on a
+//! result.
 
 mod actions;
 mod allowed;
@@ -42,35 +43,36 @@ use state::State;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-/// The fewest runs of `-n auto`. Until then it has the plans of any other campaign.
+/// The minimum number of runs with `-n auto`. These first runs have the same plans as in a campaign with a fixed number of runs.
 pub const MIN_RUNS: u64 = 12;
 
-/// The simulator executes thousands of runs, and a campaign stores each plan that no seed gives. So only these may have one.
+/// The indexes of the simulated runs whose plans the search may write. All others are sampled from their seeds, because the
+/// simulator executes thousands of runs, and a campaign must store each plan that no seed reproduces.
 const SIMULATED: Range<u64> = 100..1100;
 
-/// A probe is repeated only while all probes have cost less than this fraction of the runs.
+/// Probes (trials about the system as a whole) are repeated only while they have cost at most the runs' cost divided by this.
 const PROBE_DIVISOR: u64 = 10;
 
-/// The least wait for a recovery once another run has waited in vain.
+/// The minimum of the shortened wait for recovery, which runs get once an earlier run has failed to recover within the full wait.
 const SHORT_WAIT: Nanos = Nanos::from_secs(10);
 
-/// The place of a run.
+/// The position and the seed of a run in a campaign.
 #[derive(Clone, Copy, Debug)]
 pub struct Slot {
-    /// Among the runs of this shard, from 0.
+    /// The index among the runs of this shard, from 0.
     pub index: u64,
     pub seed: u64,
 }
 
-/// The part of the search that a campaign has.
+/// The part of the search that one campaign, or one shard of it, covers.
 #[derive(Clone, Copy, Debug)]
 pub struct Scope {
-    /// From 0.
+    /// The index of this shard, from 0.
     pub shard: u64,
     pub shards: u64,
-    /// Whether the campaign ends when no entry is pending.
+    /// Whether the campaign (`-n auto`) ends once every listed situation has been tried.
     pub is_auto: bool,
-    /// Whether it has pairs of conditions, other data and listed I/O points.
+    /// Whether the search covers the full list of situations: pairs of conditions, other kinds of data, and I/O points.
     pub has_list: bool,
 }
 
@@ -93,15 +95,15 @@ pub fn added_kinds(workload: &Workload, world: WorldKind) -> BTreeSet<&'static s
     kinds
 }
 
-/// The search in one workload.
+/// The state of the search for one workload. It proposes the plan of each run, and learns from the results.
 pub struct Search {
     state: State,
     schedule: Schedule,
-    /// Whether plans depend on results.
+    /// Whether later plans depend on the results of earlier runs, which is possible only in deterministic mode.
     observes: bool,
-    /// By index, the runs that are proposed and not folded.
+    /// The runs that were proposed and whose results have not been applied yet, by their index.
     running: BTreeMap<u64, Running>,
-    /// How many results are folded.
+    /// The number of results that have been applied, which is also the index of the next one to apply.
     folded: u64,
     results: BTreeMap<u64, Option<RunResult>>,
     probed: Vec<Probe>,
@@ -138,12 +140,12 @@ impl Search {
         }
     }
 
-    /// Whether it needs the result of every slot, with what that run has reached.
+    /// Whether the search needs the result of every run, including the coverage that the run reached.
     pub fn observes(&self) -> bool {
         self.observes
     }
 
-    /// Whether the first run should be followed by [`values`](crate::experiment::values).
+    /// Whether the maximum size of values should be measured after the first run, by [`values`](crate::experiment::values).
     pub fn needs_value_size(&self) -> bool {
         let State { workload, world, scope, faults, .. } = &self.state;
         scope.has_list
@@ -151,17 +153,17 @@ impl Search {
             && limits::of_data(workload, *world, Data::Long).is_none()
     }
 
-    /// The disks that its faults need. Plans that all have these can share a boot.
+    /// The kind of disks that the search's faults need. Plans that all use this kind can share one boot of the cluster.
     pub fn disks(&self) -> Disks {
         let troubles = self.state.faults.iter().filter_map(|fault| fault.form().trouble());
         troubles.map(Disks::needed_for).max().unwrap_or(Disks::Reliable)
     }
 
-    /// Whether it has all results that the next slot depends on.
+    /// Applies the results that the plan of this slot depends on. Returns false if one of them has not arrived yet.
     pub fn is_ready(&mut self, Slot { index, .. }: Slot) -> bool {
-        // The distance grows, so that more and more runs can execute at once.
+        // A plan ignores the most recent results. That window grows with the index, so that more runs can execute at once.
         let horizon = index.saturating_sub(1 + (index / 4).min(256));
-        // Only the last results show that nothing is left.
+        // Before the campaign ends, apply all results, because the latest ones may add situations to try.
         while self.observes
             && (self.folded < horizon || (self.folded < index && self.is_over(index)))
         {
@@ -177,12 +179,12 @@ impl Search {
         self.state.scope.is_auto && self.runs_left(index) == 0
     }
 
-    /// About how many runs `-n auto` has from this index on.
+    /// An estimate of the number of runs that `-n auto` still executes from this index on.
     pub fn runs_left(&self, index: u64) -> u64 {
         self.state.ledger.runs(Status::Pending).max(MIN_RUNS.saturating_sub(index))
     }
 
-    /// None if the slot gets the plan of its seed. It must [be ready](Search::is_ready).
+    /// The plan for a slot, or `None` if it is to be sampled from the slot's seed. The slot must [be ready](Search::is_ready).
     pub fn propose(&mut self, Slot { index, seed }: Slot) -> Option<Plan> {
         let state = &self.state;
         // The first run has the plan of its seed, so that `--seed 7 -n 1` repeats that run of any campaign.
@@ -219,7 +221,7 @@ impl Search {
         (index > 0).then_some(plan)
     }
 
-    /// What a run is to try, and the probes that it leaves out. None unless the search waits for its result.
+    /// The situations that a run is to try, and the probes that it skips. `None` unless the search tracks the run's result.
     pub fn task(&self, slot: Slot) -> Option<(Progress, Vec<Probe>)> {
         let Running { charge, tries, skipped_probes, .. } = self.running.get(&slot.index)?;
         let entries = tries.iter().map(|id| self.state.ledger[*id].name.clone()).collect();
@@ -227,7 +229,7 @@ impl Search {
         Some((Progress { generator, entries, ..Progress::default() }, skipped_probes.clone()))
     }
 
-    /// Takes the result of a slot, or None for a run that it has not planned.
+    /// Receives the result of a slot. `result` is `None` for a run that the search did not plan.
     pub fn observe(&mut self, slot: Slot, result: Option<RunResult>) {
         if self.observes {
             self.results.insert(slot.index, result);
@@ -247,7 +249,7 @@ impl Search {
             match progress.episodes.get(place) {
                 Some(true) => ledger.set(id, Status::Tried),
                 _ if !self.observes => ledger.set(id, Status::Missed),
-                // An earlier episode has ended the run.
+                // The run ended in an earlier episode, so this situation was never attempted.
                 None if !progress.episodes.is_empty() => ledger.set(id, Status::Pending),
                 _ => ledger.retry(id),
             }
@@ -269,7 +271,7 @@ impl Search {
         self.schedule.observe(&mut self.state, &Finished { result: &result, tries, data });
     }
 
-    /// Takes what a run and its trials have measured.
+    /// Updates the search with the measurements of a run and its trials: probes, recovery time, size of values and pace of jobs.
     fn learn(&mut self, progress: &Progress) {
         self.probe_cost += progress.spent.probe_cost;
         self.slowest_recovery = self.slowest_recovery.max(progress.recovery);
@@ -282,13 +284,13 @@ impl Search {
         *value_size = value_size.or(progress.value_size);
         ledger.excluded.extend(progress.value_size.and_then(limits::of_values));
         if workload.is_default.rate && self.folded == 0 {
-            // At half its capacity, a system also catches up after an outage.
+            // Limit the default request rate to half the measured capacity, so that the system can catch up after an outage.
             workload.every = workload.every.max(progress.backlog_pace.unwrap_or_default() * 2);
             workload.choices.every = vec![workload.every];
         }
     }
 
-    /// Says what was tried, what is left, and what was ruled out.
+    /// Ends the search, and reports which situations were tried, which are left, and which were ruled out.
     pub fn conclude(mut self) -> Vec<Diagnostic> {
         for (index, result) in std::mem::take(&mut self.results) {
             self.fold(index, result);

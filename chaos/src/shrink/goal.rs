@@ -1,4 +1,4 @@
-//! What a smaller plan must show.
+//! The goal of shrinking: the failure that a smaller plan must still show to be accepted.
 
 use super::Trials;
 use super::failed::Failed;
@@ -16,14 +16,14 @@ use std::collections::BTreeSet;
 #[derive(Clone, Debug)]
 pub struct Goal {
     pub signature: Signature,
-    /// Text in the log of some node, which distinguishes the bug from others of its kind.
+    /// Text that some node must log, which distinguishes this bug from others with the same signature.
     pub log: Option<String>,
-    /// Whether it may follow a disk state that POSIX allows but ext4 never produces.
+    /// Whether the failure may depend on a disk state that POSIX allows but ext4 never produces.
     posix_only: bool,
     /// The source lines in which a test has failed, because the signature has only its name. The rest of the message may be
     /// random: to demand it would make any variation of the machine seem to be the cause.
     lines: BTreeSet<String>,
-    /// What a derived script may show instead.
+    /// Related symptoms that a script derived from the run may show instead, such as a lost write for a stale read.
     siblings: Vec<Signature>,
 }
 
@@ -42,19 +42,19 @@ impl Goal {
         }
     }
 
-    /// A lost write looks like a stale read if a node that still has it leads again. No short script has that return,
-    /// so the script of a long run may have either symptom.
+    /// Lets a derived script show either a lost write or a stale read. In a long run, a lost write looks like a stale read if a
+    /// node that still has the write becomes leader again, which does not happen in a short script.
     #[must_use]
     pub fn or_sibling(self, accepted: &BTreeSet<Id>) -> Goal {
         Goal { siblings: self.signature.siblings(accepted), ..self }
     }
 
-    /// The failure with which a case meets it, and the signature of that.
+    /// The failure of `case` that meets this goal, with the signature that it matches.
     pub fn find<'a>(&self, case: &'a Case) -> Option<(&Signature, &'a Failure)> {
         self.signatures(&case.plan).find_map(|signature| Some((signature, case.find(signature)?)))
     }
 
-    /// The anomaly that an execution proves, if the goal leaves that open.
+    /// If the goal is an unclassified anomaly, the failure of this execution that proves which anomaly it is.
     pub(super) fn proof(
         &self,
         plan: &Plan,
@@ -74,13 +74,13 @@ impl Goal {
         [&self.signature].into_iter().chain(siblings)
     }
 
-    /// Whether a node has logged the text, if there is one.
+    /// Whether some node has logged the text in `log`. True if the goal demands no text.
     pub fn is_logged(&self, execution: &Execution) -> bool {
         let is_in_log = |text: &String| execution.nodes.iter().any(|it| it.stderr.contains(text));
         self.log.as_ref().is_none_or(is_in_log)
     }
 
-    /// The goal for the plans that are derived from a failed one, and its evidence there.
+    /// Refines the goal from the original failing execution, and returns it with that execution's evidence.
     pub(super) fn starting_from(
         &self,
         plan: &Plan,
@@ -88,7 +88,7 @@ impl Goal {
         trials: Trials<'_>,
     ) -> (Goal, Failed) {
         let mut goal = self.clone();
-        // Slow worlds have no time to keep the flaw of a history.
+        // Outside the simulator trials are too slow to insist on the same flaw of a history, so any linearizability violation counts.
         if !trials.world.kind().is_quick() {
             goal.signature = goal.signature.for_other_operations();
         }
@@ -100,7 +100,7 @@ impl Goal {
         (goal, Failed { execution, evidence })
     }
 
-    /// What shows it in an execution, if anything does. Other properties are not checked.
+    /// The evidence that an execution meets this goal, if it does. Only the goal's property is checked.
     pub(super) fn evidence(
         &self,
         plan: &Plan,

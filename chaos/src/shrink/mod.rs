@@ -1,4 +1,5 @@
-//! Shrinking tries smaller cases until its trials are spent, and keeps the shortest one that fails as reliably.
+//! Shrinking minimizes a failing plan. It tries smaller plans until its budget of trials is spent, and keeps the smallest one that
+//! fails as reliably as the original.
 //!
 //! The [`passes`] only propose candidates. [`Shrinker::consider`] executes, caches, counts and accepts them, as in the
 //! shrinker of Hypothesis. Campaigns, `chaos shrink` and `chaos::sim` differ only in their [`Deadline`].
@@ -37,7 +38,7 @@ use chaos_checker::Budget;
 use chaos_node::Nanos;
 use shrinker::{Oracle, Shrinker};
 
-/// A candidate whose check explores more configurations than this is not simple enough.
+/// The budget of the linearizability checker for one candidate. A candidate that exceeds it is too complex, and is rejected.
 const MAX_CONFIGURATIONS: usize = 200_000;
 
 /// A smaller plan that fails in the same way.
@@ -45,12 +46,12 @@ pub struct Shrunk {
     pub plan: Plan,
     /// An execution of the plan that shows the violation. None if the original never failed again.
     pub execution: Option<Recorded>,
-    /// How often the plan failed when it was repeated in real time.
+    /// How often the plan failed when it was replayed in real time.
     pub replays: Option<Rate>,
     pub passes: PassLog,
-    /// If the history of the run leaves its anomaly open, the first smaller case that has proven one.
+    /// If the original history could not classify its anomaly (stale read or lost write), the first smaller case's failure that did.
     pub proof: Option<Failure>,
-    /// Whether nothing more can be removed.
+    /// Whether the plan is minimal: no pass could remove anything more.
     pub minimal: bool,
     /// Whether a time limit or an interruption ended the search.
     pub is_out_of_time: bool,
@@ -83,7 +84,7 @@ pub fn shrink(
     shrink_to((plan, None), &Goal::new(kind.clone(), None), world, targets, deadline, progress)
 }
 
-/// Shrinks a plan that shows the goal. In a deterministic world, an execution of the plan saves the first trial.
+/// Shrinks a plan whose failure matches `goal`. In a deterministic mode, a `known` execution of the plan saves the first trial.
 pub fn shrink_to(
     (plan, known): (&Plan, Option<Recorded>),
     goal: &Goal,
@@ -150,7 +151,7 @@ pub fn shrink_to(
     found
 }
 
-/// The result of an earlier search in a deterministic world, from its plan.
+/// Rebuilds the result of an earlier shrinking by executing its saved plan. For deterministic modes.
 pub fn reproduce(plan: &Plan, goal: &Goal, trials: Trials<'_>) -> Shrunk {
     let (rate, execution) = replays::first_failures(plan, goal, trials);
     Shrunk {
@@ -165,7 +166,7 @@ pub fn have_same_words(one: &str, other: &str) -> bool {
     one.split_whitespace().filter(is_plain).eq(other.split_whitespace().filter(is_plain))
 }
 
-/// The plan without what is only known of exactly this plan.
+/// Clears the annotations that hold only for the unmodified plan, so that shrinking can edit it.
 fn changeable(mut plan: Plan) -> Plan {
     if let Some(machine) = &mut plan.exact.machine {
         (machine.loops, machine.minimal) = (None, false);

@@ -1,4 +1,4 @@
-//! The state of a search, and the one place that executes, caches, counts and accepts its candidates.
+//! The state of shrinking, and the one place that executes, caches, counts and accepts candidate plans.
 
 use super::ddmin::ddmin;
 use super::failed::Failed;
@@ -14,11 +14,11 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, PoisonError};
 
-/// The number of schedules in which the reliability of a script is counted.
+/// The number of schedules in which a candidate script is executed, to measure how reliably it fails.
 pub(super) const SCHEDULES: usize = 3;
 
 type Stop<'a> = dyn Fn() -> bool + Sync + 'a;
-/// Builds the candidate with this index.
+/// A function that builds the candidate plan for an index.
 pub(super) type Candidates<'a> = dyn Fn(usize) -> Plan + Sync + 'a;
 
 /// How candidates are executed and judged.
@@ -28,20 +28,20 @@ pub(super) struct Oracle<'a> {
     pub targets: &'a Targets,
     pub deadline: &'a Deadline,
     pub judge: &'a (dyn Fn(&Plan, &Recorded, &Stop<'_>) -> Option<Evidence> + Sync),
-    /// The executions of each trial. Only real time needs several.
+    /// How many times each candidate is executed. Only real time needs more than one execution.
     pub repeats: usize,
     /// How long a trial waits for a cluster that does not recover.
     pub overtime: Nanos,
 }
 
-/// The cost and the benefit of each pass, by its name.
+/// The number of trials and of accepted candidates for each shrinking pass, by the name of the pass.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PassLog(BTreeMap<String, Counts>);
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct Counts {
     trials: usize,
-    /// The accepted candidates.
+    /// The number of candidates that were accepted.
     gains: usize,
 }
 
@@ -70,28 +70,28 @@ impl PassLog {
 }
 
 pub(super) struct Shrinker<'a> {
-    /// The best case so far, and its execution.
+    /// The smallest failing plan so far. `failed` is its execution.
     pub plan: Plan,
     pub failed: Failed,
-    /// The schedules in which it is known to fail.
+    /// The number of schedules in which `plan` is known to fail.
     pub failures: usize,
     pub oracle: Oracle<'a>,
-    /// The schedules in which a candidate may show its first failure. Any change can make a rare race go away.
+    /// The number of schedules in which a candidate is tried before it is rejected. Any change can make a rare race go away.
     pub attempts: usize,
-    /// The maximum number of pieces into which a list is cut.
+    /// The maximum number of chunks into which delta debugging splits a list.
     pub pieces: usize,
-    /// Whether the earlier deadline for a readable case applies.
+    /// Whether shrinking may stop at an earlier deadline once the plan is small enough to read.
     pub may_stop_early: bool,
     /// Whether a candidate was skipped for lack of trials or time.
     pub is_incomplete: bool,
     progress: &'a mut dyn FnMut(&Plan, &Recorded),
-    /// The identities of the exact plans that have passed.
+    /// A cache of the plans that have passed in deterministic mode, by `identity`, so that none is executed twice.
     passed: BTreeSet<String>,
     counts: Counts,
     /// The number of trials at which the present pass ends.
     limit: usize,
     log: PassLog,
-    /// The calls of [`Shrinker::consider`]. Each samples its own seeds.
+    /// The number of calls of [`Shrinker::consider`] so far. Each call derives different seeds from it.
     turn: u64,
 }
 
@@ -160,8 +160,8 @@ impl<'a> Shrinker<'a> {
         );
     }
 
-    /// Continues with the first candidate that fails as reliably as the plan, or more reliably if it is larger. Returns
-    /// its index. All candidates run under their own schedule before any runs under another.
+    /// Tries `count` candidates, adopts the first that fails as reliably as the current plan (more reliably, if it is larger), and
+    /// returns its index. All candidates run under their own schedule before any runs under another.
     pub fn consider(
         &mut self,
         count: usize,
@@ -198,9 +198,9 @@ impl<'a> Shrinker<'a> {
         }
     }
 
-    /// In how many schedules a plan fails that has failed in its own. None as soon as they cannot be enough.
+    /// Counts the schedules in which `plan` fails, given that it failed in its own. `None` as soon as `needed` is out of reach.
     fn reliability(&mut self, plan: &Plan, needed: usize, schedules: usize) -> Option<usize> {
-        // In real time, one failure may be luck that no replay has.
+        // In real time a single failure may be due to a rare schedule, so the plan must fail a second time.
         if !self.oracle.world.kind().is_deterministic() {
             self.first_failure(1, &|_| Some(plan.clone()))?;
         }
@@ -241,7 +241,7 @@ impl<'a> Shrinker<'a> {
                 &untried,
                 &|plan, execution| judge(plan, execution, stop),
             );
-            // How many later ones were begun depends on the threads, so they leave no trace.
+            // Ignore the trials after the first failure: how many had begun depends on the threads, and must not affect the result.
             let mut begun = begun.into_inner().unwrap_or_else(PoisonError::into_inner);
             begun
                 .retain(|execution, _| found.as_ref().is_none_or(|found| *execution < found.index));
@@ -259,14 +259,15 @@ impl<'a> Shrinker<'a> {
         None
     }
 
-    /// None if the result passes with the whole overtime, because trials have taken a late recovery for none.
+    /// Ends the shrinking. `None` if the shrunk plan passes with the full wait for recovery, which means that the trials, with
+    /// their shortened wait, mistook a late recovery for a missing one.
     pub fn finish(mut self, minimal: bool) -> Option<Shrunk> {
         let Oracle { world, targets, judge, overtime, .. } = self.oracle;
         let (is_out_of_time, plan) = (!minimal && self.stop()(), self.plan);
         if self.counts.gains > 0
             && plan.schedule.wait.overtime.is_some_and(|whole| whole.limit > overtime)
         {
-            // Even after an interruption, which would otherwise lose the whole search.
+            // This last check ignores interruptions, because stopping it would discard the result of the whole shrinking.
             let trials = Trials { world, targets, stop: &|| false };
             self.failed.execution = trials
                 .first(1, &|_| plan.clone(), &|plan, execution| {
@@ -285,7 +286,7 @@ impl<'a> Shrinker<'a> {
 
 /// The ways in which passes call [`Shrinker::consider`].
 impl Shrinker<'_> {
-    /// Replaces the plan by one that executes alike, and records what is known about it.
+    /// Replaces the plan, without a trial, by one that executes identically and only has further annotations.
     pub fn annotate(&mut self, plan: Plan) {
         self.plan = plan;
         (self.progress)(&self.plan, &self.failed.execution);
@@ -295,12 +296,12 @@ impl Shrinker<'_> {
         self.consider(plans.len(), self.attempts, &|index| plans[index].clone())
     }
 
-    /// Whether one of these plans fails. The best case stays as it is.
+    /// Whether any of these `count` plans fails. The current plan is not replaced.
     pub fn any_fails(&mut self, count: usize, plan: &Candidates<'_>) -> bool {
         self.first_failure(count, &|index| Some(plan(index))).is_some()
     }
 
-    /// Removes all items of a list that are not needed.
+    /// Removes the items of a list in the plan, such as its faults, that the failure does not need.
     pub fn thin<T: Clone + Sync>(
         &mut self,
         list: fn(&Plan) -> &[T],
@@ -309,7 +310,7 @@ impl Shrinker<'_> {
         self.thin_parts(list(&self.plan).to_vec(), &|plan, kept| with(plan.clone(), kept));
     }
 
-    /// Returns the parts that are needed. `assemble` gives a plan just these parts.
+    /// Minimizes `parts` by delta debugging, and returns those that the failure needs. `assemble` builds a plan from a subset.
     pub fn thin_parts<T: Clone + Sync>(
         &mut self,
         mut parts: Vec<T>,
@@ -339,18 +340,19 @@ impl Shrinker<'_> {
     }
 }
 
-/// The order of cases that fail equally often.
+/// The sort key by which one plan is smaller than another, used among plans that fail equally often.
 fn rank(plan: &Plan) -> impl Ord + Sync + use<> {
     let Size { steps, faults, operations, duration, .. } = Size::of(plan);
     (plan.kind(), steps, faults, operations, duration)
 }
 
-/// A measurement takes the first neighbours, so these are the last. Otherwise shrinking would bias it.
+/// The plan in another schedule. Its numbers count down from the maximum, because a later measurement of the failure rate counts up
+/// from 0, and would be biased by schedules that shrinking has selected for.
 fn other_boot(plan: &Plan, number: usize) -> Plan {
     neighbour(plan, u64::MAX - number as u64)
 }
 
-/// Equal for plans whose executions are equal in a deterministic world.
+/// A cache key that is equal for plans with identical executions in a deterministic mode.
 fn identity(plan: &Plan) -> String {
     let machine =
         plan.exact.machine.as_deref().map(|own| Machine { narrowed: false, ..own.clone() });

@@ -1,4 +1,4 @@
-//! Names the anomalies of a history that is not linearizable, where the history proves them.
+//! Classifies the anomalies of a non-linearizable history as stale reads, lost writes or duplicates, where the history proves which.
 //!
 //! A read that lacks an acknowledged write is *stale* if a later read has that write. The write is *lost* if the final
 //! read of its key lacks it, or if a single server lacks it after a restart. If another write has replaced it by then,
@@ -12,10 +12,10 @@ use chaos_plan::plan::AllowedLoss;
 use chaos_property::{Execution, Operation, Timeline};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// So many reads are examined from the violation on, besides the final ones. Each costs a pass over the writes of its key.
+/// The maximum number of reads to examine from the violation on, besides the final reads. Each costs a pass over the writes of its key.
 const READS: usize = 200;
 
-/// A final read that follows a write more closely may only lag.
+/// A write that the final read lacks counts as lost only if it is at least this old. A newer write may not have been replicated yet.
 const SETTLED: Nanos = Nanos::from_millis(100);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -25,10 +25,10 @@ pub(crate) enum Anomaly {
     Duplicate,
 }
 
-/// In ids.
+/// The names of the anomalies as they appear in the ids of findings.
 pub(crate) const NAMES: [&str; 4] = ["stale-read", "lost-write", "lost-update", "duplicate"];
 pub(crate) const UNCLASSIFIED: &str = "unclassified";
-/// The checker's flaw for a corrupt value. An unclassified history cannot be this, so it is not among the names.
+/// The checker's name for a read of a corrupt value. It is not in `NAMES`, because an unclassified anomaly is never a corrupt value.
 pub const NEVER_WRITTEN: &str = "value-never-written";
 
 pub(crate) fn lacks_write(name: &str) -> bool {
@@ -36,7 +36,7 @@ pub(crate) fn lacks_write(name: &str) -> bool {
     [stale_read, lost_write, lost_update].contains(&name)
 }
 
-/// Whether an anomaly of transactions points to another bug than a lost commit.
+/// Whether a transaction anomaly cannot be a consequence of a lost commit, and so indicates a separate bug.
 pub(crate) fn is_independent_of_loss(flaw: &str) -> bool {
     use chaos_checker::transactions::AnomalyKind::{
         DuplicateElements, G1a, G1b, G2Item, GarbageRead, Internal,
@@ -47,7 +47,7 @@ pub(crate) fn is_independent_of_loss(flaw: &str) -> bool {
 }
 
 impl Anomaly {
-    /// Its name and its headline.
+    /// The anomaly's name in the id of a finding, and its headline in a report.
     pub(crate) fn names(self, model: &str) -> (&'static str, &'static str) {
         let [stale_read, lost_write, lost_update, duplicate] = NAMES;
         match self {
@@ -58,7 +58,7 @@ impl Anomaly {
         }
     }
 
-    /// What is wrong with the read that proves it.
+    /// What is wrong with a read that has this anomaly, as a phrase for the summary of the violation.
     pub(crate) fn defect(self) -> &'static str {
         match self {
             Anomaly::StaleRead => "lacks an acknowledged write that a later read has",
@@ -75,7 +75,8 @@ pub(crate) fn knows(model: &str) -> bool {
     ["kv", "set", "log", "counter"].contains(&model)
 }
 
-/// `seen` is the time of the first violation, and clients talk to `serving` nodes.
+/// Finds the first read that proves each anomaly. `seen` is the time of the first violation, and `serving` is the number of nodes
+/// that clients talk to.
 pub(crate) fn proofs<'a>(
     model: &str,
     execution: &'a Execution,
@@ -111,8 +112,8 @@ pub(crate) fn proofs<'a>(
     proofs
 }
 
-/// The first read from which on all reads of its key, including the final one, lack an acknowledged write. That write is
-/// lost, unless the reads only lag.
+/// The first read after which every read of its key, including the final one, lacks an acknowledged write. That write is either
+/// lost or not yet replicated.
 pub(crate) fn possible_loss<'a>(model: &str, execution: &'a Execution) -> Option<Operation<'a>> {
     let keys = by_key(model, &Timeline::of(execution).operations);
     let last = final_reads(&keys, execution);
@@ -120,7 +121,7 @@ pub(crate) fn possible_loss<'a>(model: &str, execution: &'a Execution) -> Option
     absences.map(|absence| absence.first_read).min_by_key(ended)
 }
 
-/// The first read from which on all reads lack a write whose loss `may_lose` does not excuse.
+/// The first read after which every read of its key lacks a write whose loss the workload's `may_lose` does not allow.
 pub(crate) fn excess_loss<'a>(
     model: &str,
     execution: &'a Execution,
@@ -138,14 +139,14 @@ pub(crate) fn excess_loss<'a>(
     final_reads(&keys, execution).iter().filter_map(first_lacking).min_by_key(ended)
 }
 
-/// The last read of each key, if it followed the faults.
+/// The last read of each key, if it began after all faults had ended.
 fn final_reads<'a>(keys: &BTreeMap<Value, Key<'a>>, execution: &Execution) -> Vec<Operation<'a>> {
     let is_final =
         |read: &Operation<'_>| execution.phases.healed.is_some_and(|it| read.call.time.0 >= it.0);
     keys.values().filter_map(|key| key.reads.last().copied()).filter(is_final).collect()
 }
 
-/// The anomaly of the read that ended at this time. Where losses are allowed, no other read proves anything.
+/// The anomaly of the read that completed at `seen`. Used if the workload allows losses, because other reads may then lack writes legally.
 pub(crate) fn of_read<'a>(model: &str, execution: &'a Execution, seen: Nanos) -> Proofs<'a> {
     let keys = by_key(model, &Timeline::of(execution).operations);
     let proof = |key: &Key<'a>| {
@@ -166,7 +167,7 @@ pub(crate) fn of_read<'a>(model: &str, execution: &'a Execution, seen: Nanos) ->
     keys.values().find_map(proof).into_iter().collect()
 }
 
-/// The last of some acknowledged writes that a read lacks.
+/// The last acknowledged write that `read` lacks, among the writes that `counts` selects.
 pub(crate) fn missed_write<'a>(
     model: &str,
     operations: &[Operation<'a>],
@@ -178,7 +179,7 @@ pub(crate) fn missed_write<'a>(
     if has_values { key.missed_among(read, counts).copied() } else { None }
 }
 
-/// Selects the writes that were acknowledged so long before the first fault, or after the last one, that no fault excuses their loss.
+/// A predicate for writes that must not be lost: those further than the allowed window before the first fault or after the last.
 fn safe_writes(execution: &Execution, allowed: AllowedLoss) -> impl Fn(&Operation<'_>) -> bool {
     let applied =
         || execution.faults.iter().filter_map(|fault| Some((fault.applied?, fault.ended)));
@@ -191,7 +192,7 @@ fn safe_writes(execution: &Execution, allowed: AllowedLoss) -> impl Fn(&Operatio
     }
 }
 
-/// Whether the read that ended at this time lacks no acknowledged write, but has an older value than an earlier read.
+/// Whether the read that completed at `seen` is non-monotonic: it lacks no acknowledged write, but is older than an earlier read.
 pub(crate) fn goes_back(model: &str, execution: &Execution, seen: Nanos) -> bool {
     let keys = by_key(model, &Timeline::of(execution).operations);
     model == "kv"
@@ -228,7 +229,7 @@ fn is_read(operation: &Operation<'_>) -> bool {
     ["get", "read"].contains(&&*operation.call.f)
 }
 
-/// Whether it is a successful read of all that its key holds.
+/// Whether the operation is a successful read of its key's entire value.
 fn is_whole_read(operation: &Operation<'_>) -> bool {
     is_read(operation) && operation.ok().is_some() && operation.call.value.is_nil()
 }
@@ -250,12 +251,12 @@ fn is_additive(write: &Operation<'_>) -> bool {
     ["add", "append"].contains(&&*write.call.f)
 }
 
-/// The last reads of a key, which all lack an acknowledged write.
+/// The trailing reads of a key that all lack an acknowledged write.
 struct Absence<'a> {
     first_read: Operation<'a>,
     /// The number of nodes that served those reads.
     nodes: usize,
-    /// Whether the write had the time to reach the node of the final read.
+    /// Whether the write had enough time to be replicated to the node that served the final read.
     has_settled: bool,
 }
 
@@ -264,14 +265,14 @@ struct Absence<'a> {
 struct Key<'a> {
     is_counter: bool,
     has_appends: bool,
-    /// Those that succeeded.
+    /// The reads that succeeded.
     reads: Vec<Operation<'a>>,
-    /// Those that may have taken effect.
+    /// The writes that may have taken effect: the acknowledged ones, and those with an unknown outcome.
     writes: Vec<Operation<'a>>,
 }
 
 impl<'a> Key<'a> {
-    /// How often the result of a read has the value of a write.
+    /// How many times the value of `write` occurs in the result of `read`.
     fn count(&self, read: &Operation<'_>, write: &Operation<'_>) -> usize {
         match (result(read), written(write)) {
             (Value::List(all), element) => all.iter().filter(|it| *it == element).count(),
@@ -286,7 +287,7 @@ impl<'a> Key<'a> {
         }
     }
 
-    /// By how much a read of a counter exceeds the sum of some increments.
+    /// The value of a counter in `read`, minus the sum of the increments that `counts` selects.
     fn surplus(&self, read: &Operation<'_>, counts: impl Fn(&Operation<'_>) -> bool) -> i128 {
         let number = |value: &Value| if let Value::Int(it) = value { i128::from(*it) } else { 0 };
         number(result(read))
@@ -314,7 +315,7 @@ impl<'a> Key<'a> {
             possible.partition(|it| is_removal(it));
         let removed: BTreeSet<_> = removals.into_iter().map(written).collect();
         sources.retain(|it| self.count(read, it) > 0);
-        // A value that nobody wrote is corrupt, not old.
+        // A value that no client wrote is corruption, not a missed write.
         if sources.is_empty()
             && !self.has_appends
             && matches!(result(read), Value::Text(it) if !it.is_empty())
@@ -349,13 +350,13 @@ impl<'a> Key<'a> {
                 .next_back()
                 .is_some_and(|last| self.surplus(last, |it| !last.is_before(it)) == 0);
         }
-        // Nil is also what a node returns that has lost everything.
+        // A later read of nil does not prove a write of nil, because a node that has lost all data returns nil too.
         !written(write).is_nil()
             && self.is_unique(write)
             && later.any(|it| self.count(it, write) > 0)
     }
 
-    /// Whether its value in a read can come from no other write.
+    /// Whether no other write could have put the value of `write` into a read.
     fn is_unique(&self, write: &Operation<'_>) -> bool {
         let overlaps = |other: &&Operation<'_>| match (written(other), written(write)) {
             (Value::Text(text), Value::Text(part)) if self.has_appends => {
@@ -369,7 +370,7 @@ impl<'a> Key<'a> {
     fn absence(&self, last: &Operation<'a>, execution: &Execution) -> Option<Absence<'a>> {
         let lacks = |read: &&Operation<'_>| self.missed(read).is_some();
         let mut lacking: Vec<_> = self.reads.iter().rev().take(READS).take_while(lacks).collect();
-        // An earlier read may lack another write, which a later read has. `READS` bounds these pairs.
+        // Drop an earlier read if the write that it lacks appears in a later read. `READS` bounds this quadratic search.
         while let Some((first, later)) = lacking.split_last()
             && !self.is_counter
             && self
@@ -387,7 +388,7 @@ impl<'a> Key<'a> {
         Some(Absence { first_read: first, nodes: nodes.len(), has_settled })
     }
 
-    /// The first read of a text that the writes cannot have produced. With appends only the last reads are examined.
+    /// The first read of a string that the writes cannot have produced. For a key with appends, only the last reads are examined.
     fn corruption(&self) -> Option<Operation<'a>> {
         let values: BTreeSet<_> = self.writes.iter().map(written).collect();
         let is_corrupt = |read: &&Operation<'_>| {

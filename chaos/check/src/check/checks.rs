@@ -1,4 +1,4 @@
-//! What each general property declares about itself: what it reads, what it waits for, and how it is evaluated.
+//! The table of built-in properties: how each is evaluated, which stage of a run waits for it, and which time limit it has.
 
 use super::allowed_loss;
 use super::timeliness::{self, TimeLimit};
@@ -21,18 +21,18 @@ use chaos_plan::plan::{AllowedLoss, Plan, by_session};
 use chaos_plan::property::{Origin, Property};
 use chaos_property::{Definition, Run, Verdict};
 
-/// What other code needs to know about a property.
+/// A characteristic of a property, which other code queries instead of listing properties by name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Trait {
-    /// It compares what was read with what was written.
+    /// The property compares the values that clients read with those that they wrote.
     ComparesData,
-    /// It demands the same state of each node.
+    /// The property demands that every node has the same state.
     OfEachNode,
-    /// It limits an average over a run, which depends on the load and on how dense the faults are.
+    /// The property limits an average over a run, which depends on the load and on the frequency of faults.
     LimitsRate,
-    /// It forbids two nodes to hold something at once.
+    /// The property forbids two nodes to hold leadership or a lease at the same time.
     ForbidsOverlap,
-    /// Operations with an unknown outcome can leave it nothing to check.
+    /// The property may have nothing to check if the outcomes of operations are unknown.
     NeedsOutcomes,
 }
 
@@ -44,18 +44,18 @@ pub(crate) struct Check {
     pub definition: &'static Definition,
     pub measure: Measure,
     pub traits: &'static [Trait],
-    /// The stage in which a run waits for it to hold.
+    /// The stage after the faults in which a run waits for the property to hold.
     pub stage: Option<Stage>,
     pub limit: Option<TimeLimit>,
-    /// The flaws that more time could repair, if those are not all.
+    /// The kinds of violation (flaws) that a longer wait could resolve. An empty list means all kinds.
     timed_flaws: &'static [&'static str],
-    /// Replaces the check of the definition, which gets neither the plan nor the facts.
+    /// Overrides `definition.check`, for a property that needs the plan or the recorded facts.
     evaluate: Option<Evaluate>,
-    /// Replaces both, for a property that reports [each of its flaws](crate::properties::flaws).
+    /// Overrides `evaluate` and `definition.check`, for a property that reports [each kind of violation](crate::properties::flaws).
     pub each_flaw: Option<EachFlaw>,
 }
 
-/// In the order of [their names](chaos_plan::property::GENERAL).
+/// The built-in properties, in the same order as [their names](chaos_plan::property::GENERAL), because both share one index.
 const GENERAL: &[Check] = &[
     Check::new(&linearizable::PROPERTY, Measure::Operations).is(&[Trait::ComparesData]).by(
         |plan, run| match plan.oracle.allowed_loss {
@@ -229,13 +229,14 @@ impl Check {
         }
     }
 
-    /// Whether more time could have repaired this flaw, if the property has a time limit or a stage.
+    /// Whether a longer wait could have resolved this kind of violation. Meaningful only for a property with a time limit or a stage.
     pub(crate) fn is_timed(&self, flaw: &str) -> bool {
         self.timed_flaws.is_empty() || self.timed_flaws.contains(&flaw)
     }
 }
 
-/// What the property finds, whatever kept the run from waiting. That of a user or a target gets the public execution.
+/// The raw verdict of a property, which ignores whether the run waited long enough. A property that a user or a target defines
+/// receives the execution in its public form.
 pub(crate) fn evaluate(property: Property, plan: &Plan, run: &RecordedRun<'_>) -> Verdict {
     let check = Check::of(property);
     match check.evaluate {
@@ -248,7 +249,7 @@ pub(crate) fn evaluate(property: Property, plan: &Plan, run: &RecordedRun<'_>) -
     }
 }
 
-/// Like [`evaluate`], with a verdict for each flaw that the property reports. The worst is first, and there is at least one.
+/// Like [`evaluate`], with one verdict for each kind of violation. The worst is first, and the list is never empty.
 pub(crate) fn evaluate_all(property: Property, plan: &Plan, run: &RecordedRun<'_>) -> Vec<Verdict> {
     match Check::of(property).each_flaw.map(|each_flaw| each_flaw(plan, run)) {
         None => vec![evaluate(property, plan, run)],

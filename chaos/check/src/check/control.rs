@@ -1,6 +1,7 @@
-//! The control of a failure: the same operations from one client, and no fault.
+//! The control run for a failure: the same operations from a single client, without faults.
 //!
-//! Few servers fail that. If one does, its workload more likely describes it wrongly, and the history says how.
+//! Few servers fail such a run. If one does, the workload file probably describes the server wrongly, and this module diagnoses the
+//! error from the history.
 
 use crate::properties::linearizable::refused_write::RefusedWrite;
 use crate::properties::recovery::{last_responses, unresponsive};
@@ -17,10 +18,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 use std::fmt;
 
-/// A list that stops growing at a smaller size is hardly a page.
+/// The smallest page size that is assumed. A list that stops growing below this length is unlikely to be paginated.
 const SMALLEST_PAGE: usize = 5;
 
-/// The client stays with one node while that responds, so replication lag is no part of the control.
+/// The plan of the control run. Its one client stays with a node while that node responds, which rules out replication lag.
 pub fn plan(failed: &Plan, property: Property) -> Plan {
     let all = failed.load.clients.iter().flat_map(|client| &client.operations);
     let mut operations: Vec<_> =
@@ -40,12 +41,12 @@ pub struct Refusal {
     pub operation: String,
     pub status: Option<u16>,
     pub reason: String,
-    /// Since when it has refused.
+    /// The time since which the node has refused the operation.
     pub since: Nanos,
 }
 
-/// The refusal that keeps a run from ending well: of an operation that succeeded in the baseline, or else of its last request.
-/// None if anything else was lost too, apart from the visibility of the writes that were refused.
+/// The refusal that keeps a run from recovering: that of an operation which succeeded before the faults, or else that of the last
+/// final read. `None` if anything else stopped working too, apart from the visibility of the refused writes.
 pub fn refusal(execution: &Recorded) -> Option<Refusal> {
     let [operations, last] = [Stage::Operations, Stage::Reads]
         .map(|stage| Samples::of(execution, stage).map(|(_, samples)| samples));
@@ -70,7 +71,7 @@ pub fn refusal(execution: &Recorded) -> Option<Refusal> {
     first
 }
 
-/// The same clients on a cluster that nothing disturbs.
+/// The same plan without faults: no drill, a default network, and no extended wait for recovery.
 pub fn without_faults(plan: &Plan) -> Plan {
     let mut calm = plan.clone();
     (calm.schedule.faults, calm.schedule.ending) = (Faults::None, Ending::None);
@@ -78,25 +79,25 @@ pub fn without_faults(plan: &Plan) -> Plan {
     calm
 }
 
-/// How a workload may misdescribe its server.
+/// The likely reason why a control without faults failed. Most are errors in the workload's description of the server.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Cause {
     ErrorInBody,
-    /// With their size.
+    /// The server paginates a list with this page size, and the client reads only the first page.
     Pages(usize),
     SharedObject,
     DefaultValue(Value),
-    /// It stops serving under load alone.
+    /// The server stops serving under load, even without faults.
     Exhausted,
-    /// A node stops responding under load alone.
+    /// A node stops responding under load, even without faults.
     Hangs,
     RefusedWrite,
     Unclear,
 }
 
 impl Cause {
-    /// That of a control which did not serve in the end.
+    /// The cause for a control run whose cluster was unavailable at the end.
     pub fn of_outage(execution: &Recorded) -> Cause {
         let is_silent = !unresponsive(&last_responses(execution)).is_empty();
         let has_crashed = execution.nodes.iter().any(|node| node.crashed.is_some());
@@ -108,11 +109,11 @@ impl Cause {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Diagnosis {
     pub cause: Cause,
-    /// Of the write that is to blame, and of the wrong response.
+    /// The requests and responses of the suspected write and of the operation with the wrong result.
     pub exchanges: Vec<Exchange>,
 }
 
-/// None if the violation involves more than one node, because the replicas may really differ.
+/// Diagnoses why a control run failed. `None` if the write and the read went to different nodes, because replicas may really differ.
 pub fn diagnose(plan: &Plan, execution: &Recorded, evidence: &Evidence) -> Option<Diagnosis> {
     let (operations, exchanges) = (Timeline::of(execution).operations, Exchange::all(execution));
     if let Some(RefusedWrite { write, read }) =
@@ -124,7 +125,7 @@ pub fn diagnose(plan: &Plan, execution: &Recorded, evidence: &Evidence) -> Optio
     let involved: Vec<_> =
         operations.iter().filter(|it| evidence.events.contains(&it.call.index)).collect();
     let wrong = *involved.last()?;
-    // No wrong description of a write or a read explains a second delivery.
+    // A duplicate delivery cannot be caused by a wrong description of a write or a read.
     if plan.oracle.checks == [Property::QUEUE_ONCE] {
         return None;
     }
@@ -160,7 +161,7 @@ fn cause(wrong: &Operation<'_>, all: &[Operation<'_>]) -> Option<Cause> {
         }
     }
     for value in values.iter().filter(|value| matches!(value, Value::Text(_))) {
-        // Clients write numbers, and an `append` joins them.
+        // Clients write only numbers, which `append` concatenates, so a value without digits came from the server.
         let is_foreign = !value.to_string().contains(|c: char| c.is_ascii_digit());
         if is_foreign && found.as_list().is_none() {
             return Some(Cause::DefaultValue(value.clone()));
@@ -177,7 +178,7 @@ fn cause(wrong: &Operation<'_>, all: &[Operation<'_>]) -> Option<Cause> {
 fn has_error(response: &str) -> bool {
     let body = response.find('{').map_or("", |start| &response[start..]);
     let Ok(body) = serde_json::from_str::<Json>(body) else {
-        // A long body is cut off.
+        // A long body is recorded truncated and does not parse, so search its text.
         return body.contains("\"errors\"") || body.contains("\"error\"");
     };
     let is_set = |it: &Json| {

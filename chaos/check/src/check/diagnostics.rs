@@ -1,4 +1,4 @@
-//! The diagnostics of one run.
+//! Collects the diagnostics of one run: warnings and hints that accompany its verdict.
 
 use super::{Property, Recovery, Status};
 use crate::properties::{availability, leadership, locks, overlap};
@@ -14,7 +14,7 @@ use chaos_plan::plan::Plan;
 use chaos_property::{Run, Timeline, Verdict};
 use std::collections::BTreeSet;
 
-/// Those that the backend has recorded, and those that follow from the execution and its recoveries.
+/// All diagnostics of a run: those that the backend recorded, and those derived from its history and its recovery times.
 pub fn diagnostics(
     plan: &Plan,
     execution: &Recorded,
@@ -23,7 +23,7 @@ pub fn diagnostics(
 ) -> BTreeSet<Diagnostic> {
     let observed = execution.trace.iter().map(|traced| &traced.observation);
     let mut all = BTreeSet::new();
-    // Reads that no client has planned only show that the cluster serves.
+    // Warn of empty reads only if clients were planned to read. The reads that chaos adds only test that the cluster serves.
     let has_reads = plan.operations().any(|it| is_read(&it.op.f) || is_transaction(&it.op.f));
     if has_reads && reads_nothing(&execution.history) {
         all.insert(Diagnostic::NothingRead);
@@ -44,7 +44,7 @@ pub fn diagnostics(
     all.retain(|diagnostic| {
         !matches!(diagnostic, Diagnostic::DateAdvanced { has_helped: false, .. })
     });
-    // Nodes that pass their checks together share something.
+    // Warn of unconnected nodes only in a failed run: nodes that pass their checks together evidently share state.
     all.retain(|diagnostic| {
         status == Status::Invalid || !matches!(diagnostic, Diagnostic::NodesUnconnected { .. })
     });
@@ -73,7 +73,7 @@ pub fn diagnostics(
     all
 }
 
-/// The user's own operations that never succeeded, and those of a client program that never had an outcome.
+/// Warns of user-defined operations that never succeeded, and of operations of a client program whose outcome was always unknown.
 fn without_result(plan: &Plan, history: &[Event]) -> Vec<Diagnostic> {
     const ENOUGH: usize = 3;
     let lacks_result = |f: &&String| {
@@ -83,7 +83,7 @@ fn without_result(plan: &Plan, history: &[Event]) -> Vec<Diagnostic> {
             || (plan.target.has_client_program()
                 && count(EventType::Info) >= ENOUGH
                 && count(EventType::Fail) == 0);
-        // With a wrong path, each response says that there is no such key.
+        // A nil value does not count as a result: with a wrong URL path, every response says that the key does not exist.
         let rules = plan.target.server().and_then(|server| server.http());
         let has_value =
             rules.and_then(|rules| rules.operations().get(*f)?.details()?.value.as_ref()).is_some();
@@ -100,7 +100,7 @@ fn without_result(plan: &Plan, history: &[Event]) -> Vec<Diagnostic> {
         .collect()
 }
 
-/// What the checks of a valid run have allowed, and a user may still want to know.
+/// Warnings for a valid run, about behaviour that the checks tolerate but a user may want to know of.
 fn tolerated(plan: &Plan, run: &RecordedRun<'_>) -> Vec<Diagnostic> {
     let (mut all, checks) = (super::membership::outsiders(plan, run), |property| {
         plan.oracle.checks.contains(&property)
@@ -143,14 +143,14 @@ fn tolerated(plan: &Plan, run: &RecordedRun<'_>) -> Vec<Diagnostic> {
     all
 }
 
-/// Whether the lag is too long for the shortest time that a property may allow.
+/// Whether the host lagged too much for even the shortest time limit that a property may have.
 fn was_overloaded(plan: &Plan, execution: &Recorded) -> bool {
     let (timeline, budget) = (&Timeline::default(), &Budget::default());
     let run = Run { execution, timeline, terms: plan.terms(), budget };
     run.were_clients_late(Nanos::ZERO)
 }
 
-/// Whether a promise has the words of its template, in which groups such as `$1` stand for any text.
+/// Whether a promise that was parsed from a node's log matches a template, in which groups such as `$1` stand for any text.
 fn fits(template: &str, promise: &str) -> bool {
     let is_name = |c: char| c.is_alphanumeric() || "_{}".contains(c);
     let mut parts = template.split('$');
@@ -159,8 +159,8 @@ fn fits(template: &str, promise: &str) -> bool {
     start.and_then(|rest| parts.try_fold(rest, after)).is_some()
 }
 
-/// Whether reads succeeded, but no write did, or all reads were empty. A server that stores nothing
-/// satisfies weak levels of isolation.
+/// Whether reads succeeded, but no write did, or all reads were empty. Such a run shows little, because a server that stores
+/// nothing satisfies weak isolation levels.
 fn reads_nothing(history: &[Event]) -> bool {
     let (mut has_read, mut has_found, mut has_written) = (false, false, false);
     let is_own = |event: &&Event| event.node.as_deref() != Some(INITIAL_STATE);

@@ -8,7 +8,7 @@ use std::fmt;
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(from = "String", into = "String")]
 pub struct ViolationKind {
-    /// A stored kind may name a property that this program does not have.
+    /// The property's name. It is a string, because a stored run may name a property that this binary does not have.
     property: String,
     flaw: Flaw,
 }
@@ -41,7 +41,8 @@ impl ViolationKind {
         Property::named(&self.property)
     }
 
-    /// One lost write shows as a stale or as an impossible value, by the operations around it.
+    /// The kind to look for in a run with different operations. For `linearizable` any flaw matches, because the same lost write
+    /// appears as a stale value or as an impossible one, depending on the operations around it.
     #[must_use]
     pub fn for_other_operations(self) -> ViolationKind {
         let is_of_history = self.property == Property::LINEARIZABLE.name();

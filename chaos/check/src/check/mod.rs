@@ -1,4 +1,4 @@
-//! Judges an execution by the properties of its plan.
+//! Checks a recorded run against the properties that its plan lists, and gives each a verdict: valid, invalid or unknown.
 
 pub mod allowed_loss;
 pub(crate) mod anomaly;
@@ -54,13 +54,12 @@ use std::ops::{Deref, DerefMut};
 /// The result of a check. `Unknown` never counts as valid.
 pub type Verdict = chaos_property::Verdict<Violation>;
 
-/// A property that does not hold, and what shows it.
+/// A violated property, with the evidence for the violation.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Violation {
-    /// The property.
+    /// The property that is violated.
     pub property: Property,
-    /// What shows that it does not hold. Its fields can be read as if they were the violation's
-    /// own.
+    /// The evidence that the property does not hold. `Violation` dereferences to it.
     #[serde(flatten)]
     pub evidence: Evidence,
 }
@@ -80,7 +79,7 @@ impl DerefMut for Violation {
 }
 
 impl Violation {
-    /// When it began.
+    /// The time at which the violation began, which may be earlier than the time at which it was detected.
     pub fn onset(&self) -> Option<Nanos> {
         onset(self.property, self)
     }
@@ -90,7 +89,8 @@ impl Violation {
     }
 }
 
-/// Two holders overlap before the last fact, which only shows that the first one went on.
+/// When a violation began. Two leaders or lease holders overlap from the second-to-last fact of the evidence on; the last fact only
+/// shows that the first holder was still active.
 fn onset(property: Property, evidence: &Evidence) -> Option<Nanos> {
     match &evidence.facts[..] {
         [.., second, _] if property.has(Trait::ForbidsOverlap) => Some(second.time),
@@ -103,7 +103,7 @@ fn onset(property: Property, evidence: &Evidence) -> Option<Nanos> {
 pub struct Outcome {
     pub property: Property,
     pub verdict: Verdict,
-    /// How much the property has checked, in its [unit](Property::unit). A stored run may lack that.
+    /// How many items (operations, elections, …) the property has checked, in its [unit](Property::unit). A stored run may lack it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub checked: Option<u64>,
 }
@@ -130,7 +130,7 @@ pub enum Status {
 }
 
 impl Status {
-    /// The worst of the outcomes.
+    /// The status of a run: the worst verdict among its outcomes.
     pub fn of(outcomes: &[Outcome]) -> Status {
         let status = |outcome: &Outcome| match outcome.verdict {
             Verdict::Valid => Status::Valid,
@@ -145,8 +145,8 @@ impl Status {
 /// search for a linearization; all other checks take linear time. `assertions` is left out if no program has any and
 /// the plan checks more.
 ///
-/// An execution with a [trouble](Execution::trouble) is never `Valid`: what it does not refute is
-/// `Unknown` for that reason.
+/// An execution that was [cut short by an error](Execution::trouble) is never `Valid`: each property that it does not violate is
+/// `Unknown`, with that error as the reason.
 pub fn check(plan: &Plan, execution: &Recorded, budget: &Budget<'_>) -> Vec<Outcome> {
     check_timeline(plan, execution, &Timeline::of(execution), budget)
 }
@@ -190,12 +190,12 @@ pub fn check_timeline(
     plan.oracle.checks.iter().filter(applies).map(outcome).collect()
 }
 
-/// Whether a property reports [each of its flaws](crate::properties::flaws), and not only its first violation.
+/// Whether a property reports [each kind of violation (flaw)](crate::properties::flaws) in a run, and not only the first violation.
 pub(crate) fn has_several_flaws(property: Property) -> bool {
     Check::of(property).each_flaw.is_some()
 }
 
-/// One violation of each flaw, the worst first. The result is empty for a property that reports only its first.
+/// One violation for each kind of violation (flaw) in the run, the worst first. Empty for a property that reports only its first.
 pub(crate) fn each_flaw(property: Property, plan: &Plan, execution: &Recorded) -> Vec<Violation> {
     let violation = |verdict| match verdict {
         Verdict::Invalid(violation) => Some(*violation),
@@ -204,7 +204,7 @@ pub(crate) fn each_flaw(property: Property, plan: &Plan, execution: &Recorded) -
     verdicts_of_flaws(property, plan, execution).into_iter().filter_map(violation).collect()
 }
 
-/// Why one flaw of a property is unknown, although another may be certain.
+/// The reason why a property could not decide one kind of violation (flaw), even if it has found a violation of another kind.
 pub(crate) fn doubted_flaw(
     property: Property,
     plan: &Plan,
@@ -238,7 +238,7 @@ fn named(mut verdict: Verdict, names: &Names) -> Verdict {
         Verdict::Unknown(reason) => names.apply(reason),
         Verdict::Invalid(violation) => {
             names.apply(&mut violation.summary);
-            // Elsewhere an address may be data.
+            // Only in a `recovery` summary are addresses replaced by node names. In other summaries an address may be stored data.
             if violation.property == Property::RECOVERY {
                 names.resolve(&mut violation.summary);
             }
@@ -248,7 +248,7 @@ fn named(mut verdict: Verdict, names: &Names) -> Verdict {
     verdict
 }
 
-/// Gives a function what the checks get.
+/// Calls `read` with the same view of the run that the checks of properties receive.
 pub fn with_run<T>(
     plan: &Plan,
     execution: &Recorded,
@@ -264,7 +264,7 @@ pub fn with_run<T>(
 
 /// See [`linearizable::retold`].
 pub fn retold(plan: &Plan, execution: &Execution) -> Option<(Vec<u64>, Retold)> {
-    // The checker would explain the first loss, although that may be allowed.
+    // If the workload allows losses, the checker would explain the first lost write, which may be an allowed one.
     if plan.oracle.allowed_loss.is_some() {
         None
     } else {
@@ -272,7 +272,8 @@ pub fn retold(plan: &Plan, execution: &Execution) -> Option<(Vec<u64>, Retold)> 
     }
 }
 
-/// The worst violation that counts. A run may not have waited long enough to show a loss, and still have a milder flaw.
+/// The verdict of a property: its worst violation that is not in doubt. If the run did not wait long enough to prove a lost write,
+/// a milder violation may still be certain.
 fn judge(property: Property, plan: &Plan, run: &RecordedRun<'_>) -> Verdict {
     let found = match plan.target.server().and_then(|it| missing_evidence(property, it)) {
         Some(advice) => vec![chaos_property::Verdict::Unknown(advice.to_owned())],
@@ -311,7 +312,7 @@ fn judge_found(
     Verdict::Invalid(Box::new(Violation { property, evidence }))
 }
 
-/// Whether a property with a time limit is not valid, or the run has waited in vain for a commit.
+/// Whether a property with a time limit is violated or unknown, or a committed transaction never became visible.
 pub fn misses_time_limit(plan: &Plan, execution: &Recorded) -> bool {
     let is_isolation = |check: &Property| check.name().parse::<Level>().is_ok();
     let mut plan = plan.clone();
@@ -323,7 +324,7 @@ pub fn misses_time_limit(plan: &Plan, execution: &Recorded) -> bool {
     })
 }
 
-/// The violation that was visible first: later ones are often its consequences.
+/// The earliest violation of a run. Later violations are often its consequences.
 pub fn foremost(outcomes: &[Outcome]) -> Option<&Violation> {
     let violations = outcomes.iter().filter_map(Outcome::violation);
     violations.min_by_key(|violation| violation.time.unwrap_or(Nanos::MAX))

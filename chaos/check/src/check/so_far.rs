@@ -1,4 +1,4 @@
-//! What is certain while a run still waits for its cluster.
+//! Checks of an unfinished run, which the driver uses to decide whether to keep waiting for the cluster.
 
 use super::anomaly::{self, Anomaly};
 use super::timeliness::awaited_in;
@@ -11,12 +11,12 @@ use chaos_plan::facts::{Recorded, RecordedRun};
 use chaos_plan::plan::Plan;
 use chaos_property::{Execution, Terms, Verdict};
 
-/// In real time, other runs wait during these checks.
+/// The budget of the linearizability search. It is small, because in real time other runs wait during these checks.
 const CONFIGURATIONS: usize = 100_000;
 
-/// A property that an unfinished execution violates, whatever follows.
+/// A property that an unfinished execution already violates, regardless of what happens in the rest of the run.
 pub fn final_violation(plan: &Plan, mut so_far: Recorded) -> Option<Property> {
-    // Effects are recorded at the end of a run, and a fault with an effect may excuse a loss.
+    // Assume that each applied fault took effect: effects are recorded only at the end, and one may excuse a lost write.
     for fault in so_far.faults.iter_mut().filter(|fault| fault.applied.is_some()) {
         fault.effect.get_or_insert_default();
     }
@@ -42,12 +42,12 @@ pub fn final_violation(plan: &Plan, mut so_far: Recorded) -> Option<Property> {
     violations.find(has_final_flaw).map(|violation| violation.property)
 }
 
-/// Whether no longer wait could have changed it.
+/// Whether a violation is permanent: no longer wait could have resolved it.
 pub fn is_final(violation: &Violation) -> bool {
     awaited_in(violation.property, &violation.flaw).is_none()
 }
 
-/// Whether the round of final reads that began at this time lacks a write, which a later round may show.
+/// Whether the round of final reads that began at `round` lacks a write that a later round may still show.
 pub fn lacks_writes(plan: &Plan, so_far: &Recorded, round: Nanos) -> bool {
     let settle = round - so_far.phases.healed.unwrap_or_default();
     let budget = Budget { configurations: CONFIGURATIONS, ..Budget::default() };
@@ -60,8 +60,8 @@ pub fn lacks_writes(plan: &Plan, so_far: &Recorded, round: Nanos) -> bool {
         .any(|found| matches!(found, Verdict::Invalid(evidence) if evidence.time >= Some(round)))
 }
 
-/// Whether a final read lacks an acknowledged write in a system whose reads can be stale. Only a later read can distinguish
-/// that from a loss.
+/// Whether a final read lacks an acknowledged write in a system that has shown stale reads. Only a later read can distinguish
+/// replication lag from a lost write.
 pub fn may_lag(plan: &Plan, so_far: &Execution) -> bool {
     plan.oracle.checks.contains(&Property::LINEARIZABLE)
         && anomaly::knows(&plan.oracle.model)

@@ -1,7 +1,7 @@
-//! Decides whether a run has waited long enough for what a property has found.
+//! Decides whether a run waited long enough for the verdict of a property to be trusted.
 //!
-//! A property only says what is missing. That proves nothing if the run was cut short, if it stopped waiting, or if the
-//! machine was too busy for the time limit. [`judge`] is the only function that asks about those.
+//! A liveness property only reports that something has not happened. That proves nothing if the run was cut short, if it stopped
+//! waiting, or if the host was overloaded. [`judge`] is the only function that turns such a verdict into unknown.
 
 use super::checks::Check;
 use super::recoveries::last_work;
@@ -18,30 +18,30 @@ use chaos_plan::quantities::span;
 use chaos_property::{Evidence, Fact, OVERLOADED, ScriptEnd, Terms, Verdict, is_late};
 use std::fmt;
 
-/// The time that a property allows. It decides how much lag of the machine makes a verdict doubtful.
+/// The time limit that applies to a property. It determines how much scheduling lag on the host makes a verdict unreliable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum TimeLimit {
-    /// Until the cluster first serves. After the faults, the driver extends its deadline by the lag instead.
+    /// The time for the cluster to serve after its first boot. After the faults, the driver extends its deadline by the lag instead.
     Boot,
-    /// The workload's `recovery`.
+    /// The workload's `recovery` timeout.
     Recovery,
-    /// `settle` and `recovery`.
+    /// The sum of the workload's `settle` and `recovery` times.
     Health,
-    /// `recovery`, for a client that must acquire a lock.
+    /// The workload's `recovery` timeout, within which a client must acquire a lock.
     Acquisition,
-    /// `failover`, for clients that must be served.
+    /// The workload's `failover` timeout, within which clients must be served again.
     Service,
-    /// `failover`, for a leader.
+    /// The workload's `failover` timeout, within which a new leader must be elected.
     Leadership,
-    /// That of the step of the script which has failed.
+    /// The timeout of the script step that failed.
     Step,
-    /// How long two leaders may seem to overlap.
+    /// The tolerance for which the logs of two nodes may both claim leadership.
     Overlap,
-    /// The state is read at the end of `settle`, so a late reading cannot pass either.
+    /// The workload's `settle` time, at whose end the state is read. Lag delays that read, so it makes a pass unreliable too.
     Settle,
-    /// Events are counted while the faults last, so a count under load cannot pass either.
+    /// The duration of the faults, in which events are counted. Lag distorts the count, so it makes a pass unreliable too.
     Faults,
-    /// Only the property knows it.
+    /// The limit of a property that a user or a target defines, which chaos does not know.
     Own,
 }
 
@@ -50,7 +50,7 @@ pub(crate) enum TimeLimit {
 enum Reason<'a> {
     /// The run ended early, with this error.
     CutShort(&'a str),
-    /// The run did not wait, because this property was violated for good.
+    /// The run stopped waiting, because this other property already had a violation that no wait could resolve.
     StoppedWaiting(Property),
     LostFrames(u64),
     Overloaded,
@@ -85,7 +85,7 @@ pub(super) fn deadline(plan: &Plan, execution: &Recorded) -> Deadline {
     Deadline { waited_until, stalled: Note::stalled(execution).unwrap_or_default() }
 }
 
-/// The first time that the driver advanced the date, because this stage was still pending at the end of its wait.
+/// The first time that the driver advanced the wall clock to end a long wait, and the stage that it was waiting for.
 struct DateJump {
     time: Nanos,
     stage: Stage,
@@ -104,8 +104,8 @@ impl DateJump {
         jump
     }
 
-    /// Whether the jump may have caused a violation, because data or a session has expired. It cannot have caused what
-    /// began or was pending before it, or what follows from a cluster that does not serve.
+    /// Whether the clock jump may have caused a violation by expiring data or a session. It cannot have caused a violation that
+    /// began or was pending before the jump, or one that follows from a cluster that was already unavailable.
     fn may_explain(&self, stage: Option<Stage>, onset: Option<Nanos>) -> bool {
         let is_down = matches!(self.stage, Stage::Reads | Stage::Operations);
         let was_pending = !self.has_helped && stage.is_some_and(|own| is_down || own == self.stage);
@@ -113,7 +113,7 @@ impl DateJump {
     }
 }
 
-/// The stage that would have waited for this violation to go away. None if no wait can change it.
+/// The stage of a run that waits for this kind of violation to go away. `None` if no wait can resolve it.
 pub(super) fn awaited_in(property: Property, flaw: &str) -> Option<Stage> {
     let check = Check::of(property);
     if flaw == LOST_COMMIT && property.name().parse().ok() != Some(Level::StrictSerializable) {
@@ -122,7 +122,7 @@ pub(super) fn awaited_in(property: Property, flaw: &str) -> Option<Stage> {
     check.stage.filter(|_| check.is_timed(flaw))
 }
 
-/// The terms of a property. If the final reads were repeated, `settle` lasts until their last complete round.
+/// The time limits and settings for checking a property. If the final reads were repeated, `settle` extends to their last complete round.
 pub(super) fn terms<'a>(property: Property, plan: &'a Plan, execution: &Recorded) -> Terms<'a> {
     let is_repeated = plan.schedule.wait.awaits_convergence
         && Check::of(property).stage == Some(Stage::Convergence);
@@ -136,7 +136,7 @@ pub(super) fn time_to_converge(execution: &Recorded) -> Option<Nanos> {
     Some(last.settled.saturating_sub(last.began))
 }
 
-/// The verdict of a property, given what it has found.
+/// The final verdict of a property: its raw verdict `found`, or unknown if lag, an error or a short wait makes that unreliable.
 pub(crate) fn judge(
     property: Property,
     plan: &Plan,
@@ -160,7 +160,7 @@ fn doubt<'a>(
 ) -> Option<Reason<'a>> {
     let (check, execution) = (Check::of(property), run.execution);
     let error = execution.trouble.as_deref().map(Reason::CutShort);
-    // No load explains a failure that has lasted for the whole wait.
+    // An overloaded host does not excuse a failure that persisted through the maximum wait.
     let has_waited = || check.stage.is_some() && has_waited_in_vain(plan, execution);
     let is_overloaded = |evidence| {
         execution.lag > Nanos::ZERO
@@ -192,7 +192,7 @@ fn doubt<'a>(
     }
 }
 
-/// Whether a run without a stated deadline has waited for its whole time, or another run has done that in its place.
+/// Whether a run without a stated deadline waited for the maximum time, or had its wait shortened because an earlier run did.
 fn has_waited_in_vain(plan: &Plan, execution: &Recorded) -> bool {
     let Some((overtime, healed)) = plan.schedule.wait.overtime.zip(execution.phases.healed) else {
         return false;
@@ -204,9 +204,9 @@ fn has_waited_in_vain(plan: &Plan, execution: &Recorded) -> bool {
 }
 
 impl TimeLimit {
-    /// Whether the run's lag is too long to trust a violation, or a pass if there is no evidence.
+    /// Whether the host lagged too much to trust the violation in `evidence`, or to trust a pass if `evidence` is `None`.
     fn is_doubtful(self, plan: &Plan, run: &RecordedRun<'_>, evidence: Option<&Evidence>) -> bool {
-        /// With a lag of this fraction of `failover`, followers may have missed heartbeats.
+        /// A lag above `failover` divided by this number may have made followers miss heartbeats.
         const HEARTBEATS: u64 = 20;
         let (execution, Terms { settle, recovery, failover, .. }) = (run.execution, run.terms);
         let (phases, failover) = (execution.phases, failover.unwrap_or_default());
@@ -235,7 +235,7 @@ impl TimeLimit {
             (TimeLimit::Leadership, _) => late(failover),
             (TimeLimit::Step, _) => matches!(&execution.script,
                 Some(ScriptEnd::Failed(step)) if late(step.time.saturating_sub(step.entered))),
-            // An overlap that clients have seen has three facts, and does not depend on when chaos read a log.
+            // Only an overlap found in logs (two facts) depends on lag. One that clients observed has three facts.
             (TimeLimit::Overlap, Some(evidence)) => {
                 match (&evidence.facts[..], plan.target.server()) {
                     ([from, to], Some(server)) => {
@@ -249,7 +249,8 @@ impl TimeLimit {
     }
 }
 
-/// A drain also continues after a stated deadline, to distinguish late work from lost work. Both are violations.
+/// Applies the workload's `recovery` deadline to the drain, the wait for accepted work to be done. The drain continues past the
+/// deadline to distinguish late work from lost work; both are violations.
 fn with_drain_deadline(mut verdict: Verdict, plan: &Plan, execution: &Recorded) -> Verdict {
     let overdue = Note::overdue(execution).find(|(_, stage)| *stage == Stage::Drain);
     let Some(((due, _), healed)) = overdue.zip(execution.phases.healed) else { return verdict };

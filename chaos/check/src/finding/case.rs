@@ -1,4 +1,4 @@
-//! A checked execution.
+//! A case: one execution of a plan, with its verdicts and failures.
 
 use super::needs::{Classifier, Needs};
 use super::{Failure, Id, Signature, failures};
@@ -18,8 +18,8 @@ pub struct Case {
 }
 
 impl Case {
-    /// `accepted` are the findings that the workload accepts. Whether a failure is one of them
-    /// takes trials.
+    /// Derives the failures from the outcomes. `accepted` are the known findings that the workload tolerates. No failure is marked
+    /// as accepted here, because that takes further executions.
     pub fn new(
         plan: Plan,
         execution: Recorded,
@@ -34,7 +34,8 @@ impl Case {
         }
     }
 
-    /// An accepted flaw must not pass a property that has another flaw whose verdict is unknown.
+    /// A violated property that also has an unknown verdict on another flaw, with the reason, if all failures may be accepted
+    /// findings. Accepting one flaw must not make such a property pass.
     fn doubt_behind_acceptance(&self, accepted: &BTreeSet<Id>) -> Option<(Property, String)> {
         if self.is_new(accepted) {
             return None;
@@ -70,7 +71,7 @@ impl Case {
         self.outcome(property).is_some_and(|outcome| matches!(outcome.verdict, Verdict::Invalid(_)))
     }
 
-    /// Whether it has a verdict on the property of a failure.
+    /// Whether the case has a definite verdict, valid or invalid, on the property of `signature`.
     pub fn decides(&self, signature: &Signature) -> bool {
         let outcome = signature.property().and_then(|property| self.outcome(property));
         outcome.is_some_and(|outcome| !matches!(outcome.verdict, Verdict::Unknown(_)))
@@ -80,12 +81,12 @@ impl Case {
         self.failures.iter().find(|failure| signature.matches(failure))
     }
 
-    /// The failures that are neither accepted nor consequences.
+    /// The failures that the workload does not accept, and that are not consequences of an earlier failure.
     pub fn open(&self) -> impl Iterator<Item = &Failure> {
         self.failures.iter().filter(|failure| !failure.is_accepted && failure.follows.is_none())
     }
 
-    /// Whether it has a failure that no accepted finding can explain.
+    /// Whether the case has a failure that cannot be one of the workload's accepted findings.
     pub fn is_new(&self, accepted: &BTreeSet<Id>) -> bool {
         self.open().any(|failure| !failure.id.is_covered_by(accepted))
     }
@@ -105,7 +106,7 @@ impl Case {
         Case::new(self.plan, self.execution, self.outcomes, accepted)
     }
 
-    /// The needs of all its faults, also of those after the failure.
+    /// The fault classes of all faults that took effect in the run, including those after the failure.
     pub fn injected(&self, failure: &Failure) -> Needs {
         let classifier = Classifier { plan: &self.plan, crashed: failure.crashed };
         let faults = if self.plan.has_written_steps() {
@@ -116,7 +117,7 @@ impl Case {
         faults.into_iter().flat_map(|fault| classifier.of(fault)).collect()
     }
 
-    /// Its plan with only these classes of faults.
+    /// The plan of this case with only the faults whose classes are in `kept`.
     pub fn restricted(&self, failure: &Failure, kept: &Needs) -> Plan {
         Classifier { plan: &self.plan, crashed: failure.crashed }.restricted(&self.execution, kept)
     }

@@ -12,7 +12,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::str::FromStr;
 
-/// Characters of one part.
+/// The maximum length of one part of an id, in characters.
 const LONGEST: usize = 80;
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -41,27 +41,27 @@ impl Id {
         self.symptom.split('/').next().unwrap_or_default()
     }
 
-    /// Whether an acknowledged write is lost, which is the worst that a store can do.
+    /// Whether the symptom is the loss of an acknowledged write, the most severe failure of a store.
     pub fn loses_write(&self) -> bool {
         self.symptom.split_once('/').is_some_and(|(_, flaw)| flaws::loses_write(flaw))
     }
 
-    /// Whether only data is lost whose write was never acknowledged.
+    /// Whether the symptom is the loss of data whose write was never acknowledged.
     pub(super) fn loses_unacknowledged(&self) -> bool {
         self.symptom.split_once('/').is_some_and(|(_, flaw)| flaws::loses_unacknowledged(flaw))
     }
 
-    /// Whether the history leaves open which anomaly it is.
+    /// Whether this is a linearizability violation whose anomaly (stale read, lost write, …) the history does not determine.
     pub fn is_ambiguous(&self) -> bool {
         self.anomaly() == Some(UNCLASSIFIED)
     }
 
-    /// Whether it is ambiguous, and the other one is an anomaly that it could be.
+    /// Whether this id is an unclassified anomaly, and `other` is a specific anomaly that it could be.
     pub fn may_be(&self, other: &Id) -> bool {
         self.is_ambiguous() && other.anomaly().is_some_and(|it| anomaly::NAMES.contains(&it))
     }
 
-    /// Whether both are a read that lacks a write. That it is stale or lost may only depend on which read came last.
+    /// Whether both ids are a read that lacks a write. One bug may show as a stale read or as a lost write, depending on the last read.
     pub(super) fn is_sibling_of(&self, other: &Id) -> bool {
         let lacks_write = |id: &Id| id.anomaly().is_some_and(anomaly::lacks_write);
         lacks_write(self) && lacks_write(other)
@@ -81,17 +81,17 @@ impl Id {
         self.symptom.strip_prefix(Property::LINEARIZABLE.name())?.strip_prefix('/')
     }
 
-    /// The number of its needs.
+    /// The number of fault classes that the finding needs.
     pub fn size(&self) -> usize {
         self.needs.len()
     }
 
-    /// Whether the other one has all of its needs.
+    /// Whether `other` needs every fault class that this id needs.
     pub fn needs_no_more_than(&self, other: &Id) -> bool {
         self.needs.is_subset(&other.needs)
     }
 
-    /// Whether a failure with these suspects may be this finding.
+    /// Whether a failure with the id `suspected` may be this finding: it has the same symptom, and all faults that this one needs.
     pub fn covers(&self, suspected: &Id) -> bool {
         self.symptom == suspected.symptom && self.needs_no_more_than(suspected)
     }
@@ -105,7 +105,7 @@ impl Id {
         Id { symptom: self.symptom.clone(), needs }
     }
 
-    /// Whether a failure with these suspects may be one of those findings.
+    /// Whether a failure with this id may be one of `findings`.
     pub fn is_covered_by(&self, findings: &BTreeSet<Id>) -> bool {
         findings.iter().any(|finding| finding.covers(self))
     }
@@ -115,7 +115,7 @@ fn is_plain(c: char) -> bool {
     c.is_alphanumeric() || "-_./:".contains(c)
 }
 
-/// A text that has to change gets a hash, so that different texts stay different.
+/// Converts text to the characters allowed in an id. If that changes the text, a hash is appended so that ids stay distinct.
 pub(super) fn slug(text: &str) -> String {
     let words: Vec<_> = text.split(|c| !is_plain(c)).filter(|it| !it.is_empty()).collect();
     let plain: String = words.join("-").chars().take(LONGEST).collect();

@@ -1,9 +1,8 @@
 //! Findings: failures grouped by their cause.
 //!
-//! An [`Id`] has two parts. The **symptom** is what went wrong: a property with its anomaly or crash site. The **needs**
-//! are the classes of faults, with their services, without which it does not go wrong. One execution gives only the
-//! symptom and the **suspects**, which are all faults before it. An experiment finds out
-//! which suspects are needed.
+//! An [`Id`] has two parts. The **symptom** is what went wrong: a property with its anomaly or crash site. The **needs** are the
+//! classes of faults, with their services, that are required to reproduce the symptom. One execution gives only the symptom and the
+//! **suspects**, which are all faults injected before it. Further executions show which suspects are needed.
 
 mod case;
 mod id;
@@ -30,37 +29,37 @@ use needs::Classifier;
 use serde::{Deserialize, Serialize};
 use violations::Symptom;
 
-/// One thing that went wrong in a run.
+/// One distinct failure in a run: a symptom, with the faults that preceded it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Failure {
-    /// Its needs are only suspects, until they are examined.
+    /// The symptom and fault classes. Until further executions narrow them down, these include every fault before the failure.
     pub id: Id,
     pub kind: ViolationKind,
     pub title: Title,
-    /// That of its violation.
+    /// The summary of the violation.
     pub summary: String,
-    /// The node, if it is a crash.
+    /// The node that crashed, if the failure is a crash.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub crashed: Option<NodeId>,
     /// The symptom of an earlier failure of the run that explains this one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub follows: Option<String>,
-    /// Whether it was shown to be a finding that the workload accepts.
+    /// Whether further executions have shown that this failure is a known finding, which the workload accepts.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_accepted: bool,
     /// A less specific symptom that also covers this failure, such as the parent of a subtest.
     #[serde(default, rename = "former", skip_serializing_if = "Option::is_none")]
     pub wider: Option<Id>,
-    /// Its own symptom, if `id` has the wider one because the workload accepts that.
+    /// The specific id, if `id` was replaced by the less specific one because the workload accepts only that.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub narrower: Option<Id>,
-    /// Whether it is a crash that says too little to be told from others.
+    /// Whether the failure is a crash whose message has too little detail to distinguish it from other crashes.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_unspecific: bool,
     /// The file and line of a crash.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub site: Option<String>,
-    /// The subtests that have failed it.
+    /// The failed subtests, if the failure is that of their parent test.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub subtests: Vec<String>,
 }
@@ -87,12 +86,12 @@ impl Failure {
         self.kind.property()
     }
 
-    /// What to look for in other executions.
+    /// The signature that recognizes this failure in other executions.
     pub fn signature(&self) -> Signature {
         Signature::Symptom { id: self.id.clone(), needs_proof: false }
     }
 
-    /// Whether it has this symptom, also as its wider id or as that of a subtest.
+    /// Whether the failure has this symptom in its id, in its wider or narrower id, or in the id of a subtest.
     fn has_symptom(&self, symptom: &str) -> bool {
         let mut ids =
             [Some(&self.id), self.wider.as_ref(), self.narrower.as_ref()].into_iter().flatten();
@@ -100,7 +99,7 @@ impl Failure {
             || self.subtests.iter().any(|test| Id::of_test(test).symptom() == symptom)
     }
 
-    /// Takes its wider id if only that is accepted.
+    /// Replaces the id by the less specific `wider` id, if the workload accepts only that one.
     fn fall_back(&mut self, is_accepted: &dyn Fn(&Id) -> bool) {
         let Some(wider) = self.wider.as_ref().map(|wider| wider.with_needs_of(&self.id)) else {
             return;
@@ -110,7 +109,7 @@ impl Failure {
         }
     }
 
-    /// One failure for each subtest if an acceptance concerns any of them, so that it hides no other.
+    /// Splits a failed test into one failure per subtest if the test or a subtest is accepted, so that accepting one hides no other.
     fn split(self, is_accepted: &dyn Fn(&Id) -> bool) -> Vec<Failure> {
         let id = |test: &String| Id::of_test(test).with_needs_of(&self.id);
         if !self.subtests.iter().any(|test| is_accepted(&self.id) || is_accepted(&id(test))) {
@@ -127,8 +126,8 @@ impl Failure {
     }
 }
 
-/// All failures of a run, in order of time. What follows from a symptom that `is_accepted` stands by itself, so that
-/// it cannot hide there. Only a crash always explains that its node is down.
+/// All failures of a run, in order of time. A failure is not marked as the consequence of an accepted one, which would hide it. The
+/// exception is a crash, which always explains that its node is down.
 pub fn failures(
     plan: &Plan,
     execution: &Recorded,
@@ -147,7 +146,7 @@ pub fn failures(
         let onset = if is_outage { hung_before_faults(execution, &timeline) } else { None };
         let suspects = classifier.suspects(execution, onset.or(symptom.violation.time));
         let mut failure = Failure::new(symptom);
-        // Steps that a user wrote are one scenario. No trial can remove one, and users have accepted its id.
+        // The id of a user-written script lists no faults: its steps are one scenario, from which no trial can remove a fault.
         if !plan.has_written_steps() {
             failure.id.needs = suspects.iter().flat_map(|fault| classifier.of(fault)).collect();
         }
@@ -165,8 +164,8 @@ pub fn failures(
     all.into_iter().flat_map(|failure| failure.split(is_accepted)).collect()
 }
 
-/// When the cluster stopped serving for good, if that was before the first fault. An operation must have waited ten times
-/// as long as the slowest success, or else the fault may have stopped it.
+/// When the cluster stopped serving for good, if that was before the first fault. By that fault an operation must have been pending
+/// ten times as long as the slowest successful one; otherwise the fault may have caused the hang.
 fn hung_before_faults(execution: &Recorded, timeline: &Timeline<'_>) -> Option<Nanos> {
     let first_fault = execution.faults.iter().filter_map(|fault| fault.applied).min()?;
     let successes =

@@ -1,4 +1,4 @@
-//! The classes of faults that a finding can need, and plans that keep only some of them.
+//! The classes of faults that are needed to reproduce a finding, and the restriction of a plan to some of those classes.
 //!
 //! Classes are coarse, so that one bug is one finding: a peer cannot tell a pause from a partition. Faults that users
 //! may accept separately, such as a kill and a power cut, are different classes.
@@ -18,9 +18,9 @@ pub(super) enum Class {
     Restart,
     /// Messages are late or lost.
     Network,
-    /// For a crash, any failure of the network or of another node. The crash site says which call has failed.
+    /// Any fault of the network or of another node, if the symptom is a crash. The crash site already says which call failed.
     Outage,
-    /// A kind of fault that is a class by itself.
+    /// A kind of fault that forms a class of its own, with the kind's name.
     Own(&'static str),
 }
 
@@ -53,7 +53,7 @@ impl Class {
         all.find(|class| class.name() == name)
     }
 
-    /// Whether it is a restart with further damage, so that a plain one may suffice.
+    /// Whether the class is a restart with further damage, such as a power cut. A plain restart may then reproduce the failure too.
     fn includes_restart(self) -> bool {
         use faults::{power_cut, recreate, upgrade, vanish, wipe};
         [power_cut::KIND, wipe::KIND, recreate::KIND, upgrade::KIND, vanish::KIND]
@@ -73,11 +73,11 @@ impl Class {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Need {
     pub(super) class: Class,
-    /// None if all nodes are equal, or if the fault is between services.
+    /// The service that the fault must hit. `None` if all nodes have the same role, or if the fault is between services.
     pub(super) service: Option<String>,
 }
 
-/// It includes what its members imply.
+/// A set of fault classes that is closed under implication: with a power cut of a service, it also has a restart of that service.
 pub type Needs = BTreeSet<Need>;
 
 impl Need {
@@ -90,18 +90,18 @@ impl Need {
     }
 }
 
-/// Those that no other implies.
+/// The needs that no other need in the set implies. For example, a restart is dropped if the set has a power cut.
 pub fn strongest(needs: &Needs) -> Needs {
     needs - &needs.iter().filter_map(Need::implied).collect()
 }
 
-/// The suspects that remain without the faults that these findings need. A power cut goes with its restart.
+/// The suspected fault classes minus those that `findings` need. Removing a restart also removes a power cut, which includes one.
 pub fn without(suspects: &Needs, findings: &[&Id]) -> Needs {
     let removed: Needs = findings.iter().flat_map(|finding| strongest(&finding.needs)).collect();
     suspects.iter().filter(|need| need.with_implied().is_disjoint(&removed)).cloned().collect()
 }
 
-/// The suspects of a failure that remain without the faults of the findings that cover it. None if no other fault remains.
+/// The fault classes of a failure minus those needed by the `findings` that it may be. `None` if no other fault remains.
 pub fn unexplained(failure: &Id, findings: &BTreeSet<Id>) -> Option<Needs> {
     let covering: Vec<&Id> = findings.iter().filter(|finding| finding.covers(failure)).collect();
     if covering.iter().any(|finding| finding.needs.is_empty()) {
@@ -119,7 +119,7 @@ pub(super) struct Classifier<'a> {
 }
 
 impl Classifier<'_> {
-    /// The faults that took effect, and began before this time.
+    /// The faults that may have caused a failure at the time `until`: those that began by then and took effect.
     pub(super) fn suspects<'e>(
         &self,
         execution: &'e Execution,
@@ -129,7 +129,8 @@ impl Classifier<'_> {
         execution.faults.iter().filter(|it| self.may_matter(it) && is_earlier(it)).collect()
     }
 
-    /// A command restarts its victim even if it has failed.
+    /// Whether a fault was applied and took effect. A command with `restart` always counts, because it restarts its victim even if
+    /// it fails.
     fn may_matter(&self, record: &FaultRecord) -> bool {
         let restarts = |fault: &Fault| matches!(fault, Fault::Command(command) if command.restart);
         let is_restart =
@@ -150,7 +151,7 @@ impl Classifier<'_> {
         if class.is_on_links() || victims.is_empty() {
             let mut services: BTreeSet<_> =
                 victims.iter().filter_map(|node| service(self.plan, *node)).collect();
-            // Between two services, a fault of one is also a fault of the other.
+            // With only two services, a network fault of one is also a fault of the other, so the id names neither.
             let has_one = services.len() == 1 && roles(self.plan) > 2;
             return [Need { class, service: if has_one { services.pop_first() } else { None } }]
                 .into();
@@ -163,7 +164,7 @@ impl Classifier<'_> {
         victims.iter().flat_map(of_node).collect()
     }
 
-    /// The plan with only those faults of an execution that have no other needs.
+    /// The plan as it was executed, with only the faults whose classes are all in `kept`.
     pub(super) fn restricted(&self, execution: &Execution, kept: &Needs) -> Plan {
         let (mut plan, records) = with_records(self.plan, execution);
         let drill = &execution.faults[before_drill(execution).len()..];
@@ -183,7 +184,7 @@ impl Classifier<'_> {
         plan
     }
 
-    /// What stays of a fault: all of it, or its effect on some victims, or a kill of them.
+    /// The part of a fault that falls within `kept`: the whole fault, the fault on only some victims, or a plain kill of them.
     fn parts(&self, fault: &Fault, record: &FaultRecord, kept: &Needs) -> Vec<Fault> {
         let Some(class) = Class::of(&record.kind).filter(|_| self.may_matter(record)) else {
             return Vec::new();
@@ -202,7 +203,7 @@ impl Classifier<'_> {
         record.victims.iter().filter_map(part).collect()
     }
 
-    /// The needs of a fault before it is injected. Victims that depend on the run are left out.
+    /// The fault classes of a planned fault, before it is injected. Victims that are chosen at run time are left out.
     fn predicted(&self, planned: &PlannedFault) -> Needs {
         let (kind, server) = (planned.fault.kind(), self.plan.target.server());
         let is_exposed = |node: &NodeId| server.is_none_or(|it| it.exposes(*node, kind));
@@ -248,7 +249,8 @@ pub(super) fn service(plan: &Plan, node: NodeId) -> Option<String> {
     (roles(plan) > 1).then(|| slug(&role.name))
 }
 
-/// Removes the faults of one need of a finding, if the plan has all of them and keeps other faults.
+/// Steers a plan away from a known finding by removing the faults of one class that the finding needs. Does nothing unless the plan
+/// has all needed classes, and other faults would remain.
 pub fn avoid(plan: &mut Plan, known: &Id) {
     let classifier = Classifier { plan, crashed: None };
     let predicted: Vec<Needs> = plan.faults().iter().map(|it| classifier.predicted(it)).collect();

@@ -7,26 +7,26 @@ use chaos_plan::plan::Plan;
 use std::collections::BTreeSet;
 use std::fmt;
 
-/// Recognizes a failure in another execution. The faults before it do not matter.
+/// Recognizes a failure in another execution by its symptom, regardless of which faults preceded it.
 #[derive(Clone, Debug)]
 pub enum Signature {
-    /// The symptom of a finding.
+    /// Matches failures with the symptom of this finding.
     Symptom {
         id: Id,
-        /// Whether an ambiguous failure does not count, because the system is known to have several anomalies.
+        /// If set, an unclassified anomaly does not match, because the system is known to have several different anomalies.
         needs_proof: bool,
     },
-    /// For a failure of which only the violation is known.
+    /// Matches by property and flaw, for a failure that has no finding id.
     Kind(ViolationKind),
 }
 
 impl Signature {
-    /// Any violation of a property.
+    /// A signature that matches any violation of a property.
     pub fn any(property: Property) -> Signature {
         Signature::Kind(ViolationKind::any(property))
     }
 
-    /// None if a stored failure names a property that this program does not have.
+    /// The violated property. `None` if a stored failure names a property that this binary does not have.
     pub fn property(&self) -> Option<Property> {
         match self {
             Signature::Symptom { id, .. } => Property::named(id.property()),
@@ -34,7 +34,7 @@ impl Signature {
         }
     }
 
-    /// For executions with other operations, on which a symptom does not depend.
+    /// The signature to look for in a run with different operations. Only `Kind` is relaxed; a symptom does not depend on them.
     #[must_use]
     pub fn for_other_operations(self) -> Signature {
         match self {
@@ -67,12 +67,13 @@ impl Signature {
         failure.property() == self.property() && !(is_loss && failure.id.loses_unacknowledged())
     }
 
-    /// Whether a failure shows that a fix has not removed this one.
+    /// Whether `failure` shows that the bug with this signature is still present after a fix.
     pub fn recurs_in(&self, failure: &Failure) -> bool {
         self.matches(failure) || (!failure.is_accepted && self.is_sibling(failure))
     }
 
-    /// What a counterexample may show in its place. An anomaly that is known as a finding may be another bug.
+    /// The related symptoms that a counterexample may show instead, such as a lost write for a stale read. Symptoms of accepted
+    /// findings are excluded, because they may be a different bug.
     pub fn siblings(&self, accepted: &BTreeSet<Id>) -> Vec<Signature> {
         let Signature::Symptom { id, needs_proof: false } = self else { return Vec::new() };
         let is_new =
@@ -83,7 +84,7 @@ impl Signature {
             .collect()
     }
 
-    /// Its violation in an execution.
+    /// The first violation in an execution that matches this signature.
     pub fn violation(
         &self,
         plan: &Plan,

@@ -1,11 +1,11 @@
-//! The failures of runs that earlier releases stored.
+//! Builds failures for stored runs that have only their violations.
 
 use super::Failure;
 use super::violations::Symptom;
 use crate::check::Violation;
 
 impl Failure {
-    /// For a run that has stored only its violations.
+    /// A failure built from a violation alone. Without the execution, its id lists no faults.
     pub fn without_execution(violation: &Violation) -> Failure {
         Failure::new(&Symptom::plain(violation.clone()))
     }

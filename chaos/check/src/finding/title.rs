@@ -14,14 +14,14 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// Faults that a title names.
+/// The maximum number of faults that a title names.
 const NAMED: usize = 2;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Title {
-    /// What went wrong.
+    /// What went wrong, such as "Lost write".
     pub headline: String,
-    /// The faults before it.
+    /// The faults that preceded the failure, such as "after the leader n3 was partitioned".
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub trigger: String,
     /// The error and the site of a crash.
@@ -41,7 +41,7 @@ impl fmt::Display for Title {
     }
 }
 
-/// The headlines of flaws that do not read well as words.
+/// Headlines by the name of a flaw. A flaw that is not listed uses its own name, with spaces for hyphens.
 const HEADLINES: [(&str, &str); 21] = [
     ("never-confirmed", "Acknowledged work is never done"),
     ("confirmed-then-undone", "Confirmed work is lost"),
@@ -66,7 +66,7 @@ const HEADLINES: [(&str, &str); 21] = [
     ("stale-or-lost-value", "Stale read or lost write"),
 ];
 
-/// With what only the run knows: the failed step, the broken promise, and the words of the system.
+/// The headline of a violation, with details from its run: the failed script step, the broken promise, or the system's own terms.
 pub(super) fn headline_in_run(violation: &Violation, plan: &Plan, execution: &Execution) -> String {
     if violation.property == Property::SCRIPT
         && let Some(ScriptEnd::Failed(ScriptFailure { step, line: line @ 1.., .. })) =
@@ -110,14 +110,14 @@ pub(super) fn headline(violation: &Violation) -> String {
     words
 }
 
-/// The name of its service in backticks, or else its number.
+/// How a title names a node: by its service in backticks, or else as `n1`, `n2`, ….
 pub(super) fn node(plan: &Plan, node: NodeId) -> String {
     let name = plan.target.names().of(node);
     if name == node.to_string() { name } else { format!("`{name}`") }
 }
 
-/// Names a fault only if it is the only candidate for its need. If a node crashed during an outage, the outages that
-/// were over at that `time` are no candidates.
+/// The part of a title that names the faults. It describes a specific fault only if no other suspect has the same class. If a node
+/// crashed during an outage, outages that had ended by `time` are ignored.
 pub(super) fn trigger(
     classifier: &Classifier<'_>,
     suspects: &[&FaultRecord],

@@ -1,5 +1,5 @@
-//! The symptoms of a run. An outcome has only one violation, so this adds the others: each flaw, crash, anomaly, test,
-//! assertion, invariant and unhealthy service.
+//! Lists all symptoms of a run. The outcome of a property holds only one violation, so this module finds the others: one for each
+//! flaw, crash, anomaly, failed test, assertion, invariant and unhealthy service.
 
 use super::needs::service;
 use super::{Id, Title, title};
@@ -21,7 +21,7 @@ use chaos_property::{Evidence, Execution, Operation, Timeline};
 use chaos_text::text::{bare, shortened};
 use std::collections::BTreeSet;
 
-/// The flaws of `recovery` that share the id of a cluster which does not serve.
+/// The kinds of `recovery` violation that are grouped under the one id `recovery/did-not-serve`.
 const OUTAGES: [&str; 5] = [
     "served-too-late",
     "stopped-working",
@@ -34,21 +34,21 @@ const CONSTANT_TOTAL: &str = "constant-total";
 
 pub(super) struct Symptom {
     pub(super) violation: Violation,
-    /// Its place in the order of a run's symptoms. It is the time of the violation, unless a worse symptom must precede it.
+    /// The sort key among a run's symptoms: the time of the violation, unless a worse symptom must precede this one.
     place: Nanos,
-    /// Without needs.
+    /// The id, which lists no fault classes yet.
     pub(super) id: Id,
     pub(super) wider: Option<Id>,
     pub(super) is_unspecific: bool,
     pub(super) site: Option<String>,
     pub(super) subtests: Vec<String>,
-    /// Without a trigger.
+    /// The title, which names no faults yet.
     pub(super) title: Title,
     pub(super) crashed: Option<NodeId>,
 }
 
 impl Symptom {
-    /// One that its flaw identifies.
+    /// A symptom whose id consists only of the violation's property and flaw.
     pub(super) fn plain(violation: Violation) -> Symptom {
         let (flaw, headline) = (violation.flaw.clone(), title::headline(&violation));
         Symptom::named(violation, &[&flaw], headline)
@@ -57,7 +57,7 @@ impl Symptom {
     fn named(violation: Violation, parts: &[&str], headline: String) -> Symptom {
         let (id, title) =
             (Id::new(violation.property, parts), Title { headline, ..Title::default() });
-        // One stuck call shows in any of these ways, by which request meets it first.
+        // One stuck call can cause any violation in `OUTAGES`, depending on which request hits it first, so they share an id.
         let is_outage =
             violation.property == Property::RECOVERY && OUTAGES.contains(&&*violation.flaw);
         let (id, wider) = match is_outage {
@@ -82,7 +82,7 @@ impl Symptom {
         self.violation.property.is_timed() && self.violation.events.is_empty()
     }
 
-    /// Whether it is a crash, and the later symptom only says that its node is down.
+    /// Whether this symptom is a crash, and `later` only reports that the crashed node is down.
     pub(super) fn implies(&self, later: &Symptom) -> bool {
         let service = |it: &'_ Symptom| it.id.symptom().split('/').nth(1).map(str::to_owned);
         let is_own = service(later).is_none_or(|it| Some(it) == service(self));
@@ -113,7 +113,7 @@ impl Symptom {
     }
 }
 
-/// Each once, in order of time. The flaws of one property are in order of severity.
+/// The distinct symptoms of a run, in order of time. The flaws of one property are in order of severity.
 pub(super) fn symptoms(plan: &Plan, execution: &Recorded, outcomes: &[Outcome]) -> Vec<Symptom> {
     let mut all = Vec::new();
     for outcome in outcomes {
@@ -155,8 +155,8 @@ pub(super) fn symptoms(plan: &Plan, execution: &Recorded, outcomes: &[Outcome]) 
     all
 }
 
-/// Renames the first symptom of a property that a refused write explains. The others become those that remain if such
-/// writes may take effect, so that it neither causes nor hides one.
+/// Relabels the first symptom that is explained by a refused write which took effect. The other symptoms are recomputed as if
+/// refused writes could take effect, so that this bug neither causes nor hides them.
 fn with_refused_write(mut all: Vec<Symptom>, plan: &Plan, execution: &Recorded) -> Vec<Symptom> {
     let operations = Timeline::of(execution).operations;
     let found = all.iter().enumerate().find_map(|(place, symptom)| {
@@ -180,7 +180,8 @@ fn with_refused_write(mut all: Vec<Symptom>, plan: &Plan, execution: &Recorded) 
     all
 }
 
-/// Go fails a test with its subtest `TEST/NAME`, and the rows of a table mostly fail for one reason. So they are one failure.
+/// Attaches failed subtests to the symptom of their parent test. Go fails `TEST` whenever `TEST/NAME` fails, and the rows of a
+/// table-driven test mostly fail for one reason, so they count as one failure.
 fn add_subtests(symptoms: &mut [Symptom], execution: &Recorded) {
     let mut failed = BTreeSet::new();
     for (_, note) in Note::all(execution) {
@@ -189,7 +190,7 @@ fn add_subtests(symptoms: &mut [Symptom], execution: &Recorded) {
             failed.extend(end.subtests.keys().map(|test| flaw(test)));
         }
     }
-    // `0` is the character after the slash.
+    // `0` follows `/` in ASCII, so this range holds exactly the names that begin with `TEST/`.
     let below = |test: &str| failed.range(format!("{test}/")..format!("{test}0"));
     for symptom in
         symptoms.iter_mut().filter(|symptom| symptom.violation.property == Property::TESTS)
@@ -252,7 +253,7 @@ fn anomalies(first: &Violation, plan: &Plan, execution: &Execution) -> Vec<Sympt
     if !is_explained && !["stale-or-lost-value", "impossible-result"].contains(&&*first.flaw) {
         all.push(Symptom::plain(first.clone()));
     } else if proofs.is_empty() {
-        // It shares the id of other unclassified histories, because workloads have accepted it by that.
+        // A non-monotonic read gets its own headline, but keeps the id `unclassified`, by which workloads accept it.
         let headline = if anomaly::goes_back(&plan.oracle.model, execution, seen) {
             "A read goes back to an older value".to_owned()
         } else {
@@ -260,11 +261,12 @@ fn anomalies(first: &Violation, plan: &Plan, execution: &Execution) -> Vec<Sympt
         };
         all.push(Symptom::named(first.clone(), &[anomaly::UNCLASSIFIED], headline));
     }
-    // Where reads can be stale, a loss needs late reads of all nodes. Without those, an accepted stale read must not cover it.
+    // If reads can be stale, only late reads of all nodes prove a lost write. Without them, a possible loss is reported separately,
+    // so that an accepted stale read does not hide it.
     let has = |anomaly| proofs.iter().any(|(own, _)| *own == anomaly);
     let may_hide_loss = has(Anomaly::StaleRead) && !has(Anomaly::LostWrite);
     for (anomaly, read) in proofs {
-        // The checker's counterexample stands for the first anomaly.
+        // The first anomaly is reported with the checker's counterexample, and each later one with the read that proves it.
         let violation =
             if all.is_empty() { first.clone() } else { by_read(&read, anomaly.defect()) };
         let (name, headline) = anomaly.names(&plan.oracle.model);
@@ -289,8 +291,8 @@ fn anomalies(first: &Violation, plan: &Plan, execution: &Execution) -> Vec<Sympt
     all
 }
 
-/// The anomaly that the history has without its final reads is another symptom. If a loss explains it, it is the
-/// wider id of that loss.
+/// The symptoms of a run that lost a commit. An anomaly that the history has even without its final reads is a second symptom,
+/// unless the loss can explain it; then it becomes the `wider` id of the loss.
 fn lost_commit(first: &Violation, plan: &Plan, execution: &Recorded) -> Vec<Symptom> {
     let (mut lost, mut earlier) = (Symptom::plain(first.clone()), execution.clone());
     let healed = execution.phases.healed.unwrap_or(Nanos::MAX);
@@ -341,7 +343,7 @@ fn unhealthy(first: &Violation, plan: &Plan) -> Vec<Symptom> {
     all
 }
 
-/// The violations of a property that consists of several checks. They may repeat the first.
+/// The further violations of a property that has several checks, such as assertions or tests. The list may include `first` again.
 fn others(first: &Violation, plan: &Plan, execution: &Recorded) -> Vec<Evidence> {
     let (mut all, property) = (Vec::new(), first.property);
     let mut add = |name: &str, summary: String, time: Nanos| {
@@ -352,7 +354,7 @@ fn others(first: &Violation, plan: &Plan, execution: &Recorded) -> Vec<Evidence>
             Note::Assertion(hit) if property == Property::ASSERTIONS && hit.is_violation() => {
                 add(&hit.assertion.message, hit.to_string(), traced.time);
             }
-            // A plan with a focus is about one test.
+            // A plan with a `focus` checks only one test, so the failures of other tests are ignored.
             Note::Command(CommandEnd { result: CommandResult::Failed(failure), .. })
                 if property == Property::TESTS && plan.load.focus.is_none() =>
             {
@@ -387,7 +389,7 @@ fn others(first: &Violation, plan: &Plan, execution: &Recorded) -> Vec<Evidence>
             }
         }
     }
-    // A read during a transfer may see a wrong total, which is milder than money that is gone for good.
+    // A wrong final total (money lost for good) is reported besides the milder case of a wrong total during a transfer.
     if property.name() == CONSTANT_TOTAL {
         all.extend(with_run(plan, execution, |run| transfers::wrong_final_total(run)));
     }

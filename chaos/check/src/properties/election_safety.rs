@@ -1,10 +1,9 @@
 //! Election safety (Raft §5.2, figure 3): at most one leader can be elected in a given term.
 //!
-//! Every node that ever led in a term counts, however briefly: no second node may lead in that
-//! term, even after the first one died. If a node dies before it reports its election, a leader is
-//! missed, but none is made up.
+//! Every node that ever led in a term counts, however briefly: no second node may lead in that term, even after the first one died.
+//! If a node dies before it reports its election, the check may miss a violation, but it never reports a false one.
 //!
-//! Term 0 means that a system has no terms, or does not report them. A server that states it has a note besides.
+//! Term 0 means that a system has no terms, or does not report them. If a server's log really states term 0, a note in the trace says so.
 
 use chaos_logs::election::{AMBIGUOUS_TERM, TERM_ZERO};
 use chaos_node::{Observation, Role};

@@ -1,7 +1,6 @@
-//! Recovery: once all faults are over, the cluster serves again within the time that the workload
-//! states. It serves when every key can be read, and the operations of its baseline succeed again.
-//! In the drill that follows, nodes die one after the
-//! other, and the cluster has the same time after each death to answer these reads and a write.
+//! Recovery: once all faults are over, the cluster serves again within the time that the workload states. It serves when every key
+//! can be read, and the operations that succeeded before the faults (the baseline) succeed again. If a drill follows, nodes are
+//! killed one after another, and after each kill the cluster has the same time to serve these reads and a write.
 
 use chaos_checker::EventType;
 use chaos_consensus::evidence::{At, last_roles, named, role};
@@ -27,12 +26,12 @@ pub(crate) static PROPERTY: Definition = Definition {
     check: |run| stored::with_facts(run, |run| check(Deadline::default(), run)),
 };
 
-/// What the cluster had beyond the time that the workload allows.
+/// Extensions of the time that the workload allows for recovery.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Deadline {
-    /// It had at least until then.
+    /// The run waited for recovery until this time, so the deadline is no earlier.
     pub waited_until: Nanos,
-    /// It may serve this much later.
+    /// A grace period that makes up for the time in which the host was stalled.
     pub stalled: Nanos,
 }
 
@@ -42,7 +41,7 @@ impl Deadline {
     }
 }
 
-/// Also says what the control of a drill has shown.
+/// Checks recovery. If a drill with a silent node failed, the summary adds that a control with a plainly killed node passed.
 pub(crate) fn of_plan(plan: &Plan, deadline: Deadline, run: &RecordedRun<'_>) -> Verdict {
     let mut verdict = check(deadline, run);
     if let Verdict::Invalid(evidence) = &mut verdict
@@ -85,7 +84,7 @@ fn check(deadline: Deadline, run: &RecordedRun<'_>) -> Verdict {
 fn failed(run: &RecordedRun<'_>, healed: Nanos, allowed: Nanos) -> Verdict {
     let deadline = healed + allowed;
     let keys = run.terms.final_reads.iter().map(ToString::to_string).collect();
-    // Reads that succeed extend the deadline, so the driver may have gone on.
+    // Each successful read extends the driver's wait, so the run may have continued past `deadline`.
     let phases = run.execution.phases;
     let last = if phases.recovered.is_none() { deadline.max(phases.end) } else { deadline };
     let silent = unanswered(keys, run.timeline, healed, last);
@@ -109,7 +108,7 @@ fn failed(run: &RecordedRun<'_>, healed: Nanos, allowed: Nanos) -> Verdict {
                 true => String::new(),
                 false => format!("{} stopped responding, and ", named(&hung)),
             };
-            // The redirects and refusals of other nodes only distract from one that hangs.
+            // If a node hangs, report its error, and not the redirects and refusals that it causes at other nodes.
             let failed =
                 samples.iter().filter(|sample| matches!(sample.outcome, Outcome::Fails(_)));
             let failed = Vec::from_iter(failed.map(|sample| sample.node.to_string()));
@@ -136,18 +135,18 @@ fn failed(run: &RecordedRun<'_>, healed: Nanos, allowed: Nanos) -> Verdict {
     Verdict::Invalid(Box::new(Evidence { flaw, summary, time, facts, ..Evidence::default() }))
 }
 
-/// How the nodes of the user's server treated the last of the final reads, if any refused them or was silent.
+/// How each node of the user's server responded to the last of the final reads. Empty unless a node refused or did not respond.
 pub(crate) fn last_responses(execution: &Recorded) -> Vec<Sample> {
     Samples::of(execution, Stage::Reads).map_or_default(|(_, samples)| samples.after)
 }
 
-/// The nodes that had responded earlier in the run, and no longer did.
+/// The nodes that responded earlier in the run, but no longer respond in these samples.
 pub(crate) fn unresponsive(samples: &[Sample]) -> Vec<NodeId> {
     let is_silent = |sample: &&Sample| sample.probe == Probe::Responds && !sample.works();
     samples.iter().filter(is_silent).map(|sample| sample.node).collect()
 }
 
-/// The end of a sentence about reads that failed. Errors of operations from before the faults ended do not explain them.
+/// A suffix for the summary, with the last error of an operation that began during `wait`. Earlier errors may be due to the faults.
 fn last_error(
     run: &Run<'_>,
     wait: RangeInclusive<Nanos>,
@@ -166,7 +165,7 @@ fn last_error(
     }
 }
 
-/// The violation, if something of the baseline no longer works.
+/// The violation, if something that worked before the faults (the baseline) no longer works after them.
 fn compared(run: &RecordedRun<'_>, healed: Nanos) -> Option<Verdict> {
     let (traced, samples) = Samples::of(run.execution, Stage::Operations)?;
     let loss = *samples.lost().first()?;
@@ -201,7 +200,7 @@ fn request(run: &RecordedRun<'_>, node: NodeId, probe: &Probe) -> Option<Exchang
     Exchange::all(run.execution).remove(&ends.find(|it| it.node == Some(node.to_string()))?.index)
 }
 
-/// Judges the drill. Only its deaths come after the recovery.
+/// Checks that the cluster kept serving during the drill. All faults after the time `recovered` belong to the drill.
 fn drilled(run: &Run<'_>, recovered: Nanos, deadline: Deadline) -> Verdict {
     let (phases, faults) = (run.execution.phases, &run.execution.faults);
     let deaths: Vec<&FaultRecord> = faults.iter().filter(|it| it.attempted >= recovered).collect();
@@ -220,7 +219,7 @@ fn drilled(run: &Run<'_>, recovered: Nanos, deadline: Deadline) -> Verdict {
         return Verdict::Unknown("too few nodes were left: one had ended by itself".to_owned());
     }
     let keys = run.terms.final_reads.iter().map(ToString::to_string).collect();
-    // The read before the death may have ended at the same instant.
+    // Skip the instant of the kill, at which the preceding read may have completed.
     let since = last.attempted + Nanos(1);
     let silent = unanswered(keys, run.timeline, since, phases.end);
     let mut roles = last_roles(run.timeline, deadline);
@@ -251,7 +250,7 @@ fn drilled(run: &Run<'_>, recovered: Nanos, deadline: Deadline) -> Verdict {
     Verdict::Invalid(Box::new(Evidence { flaw, summary, time, facts, ..Evidence::default() }))
 }
 
-/// Where the log of a node stopped growing, and whether the node has tried to lead since some time.
+/// A line of evidence: the entry at which a node's log stopped growing, and whether the node stood for election after `since`.
 fn standing(run: &Run<'_>, node: NodeId, since: Nanos) -> Option<Fact> {
     let own = || run.execution.trace.iter().rev().filter(move |traced| traced.node == node);
     let stands = |event| [Observation::CANDIDATE, "election"].contains(&event);
@@ -268,7 +267,7 @@ fn standing(run: &Run<'_>, node: NodeId, since: Nanos) -> Option<Fact> {
     })
 }
 
-/// Names a node that did not follow the others into their latest term.
+/// A suffix for the summary that names a node whose last reported term is behind the others. Empty if there is none.
 fn behind(roles: &BTreeMap<NodeId, &RoleSpan>) -> String {
     let latest = roles.values().map(|span| span.term).max();
     // A server that only logs its elections says nothing about the terms in which it followed.
@@ -283,7 +282,7 @@ fn behind(roles: &BTreeMap<NodeId, &RoleSpan>) -> String {
     }
 }
 
-/// Those of the keys for which no operation was acknowledged in this time.
+/// The subset of `keys` on which no operation succeeded between `from` and `to`.
 fn unanswered(
     mut keys: BTreeSet<String>,
     timeline: &Timeline<'_>,

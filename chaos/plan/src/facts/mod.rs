@@ -44,22 +44,22 @@ pub struct Recorded {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Facts {
-    /// In order of time.
+    /// The recorded facts, in order of time.
     pub entries: Vec<(Stamp, Payload)>,
-    /// The assertions that the programs have, evaluated or not.
+    /// All assertions that the programs under test declare, whether or not they were evaluated.
     pub declared: Vec<Assertion>,
-    /// Whether an exact run was executed only once. Its [`Repeat`] then means nothing.
+    /// Whether a deterministic run was executed only once, without a second execution to compare. Its [`Repeat`] is then meaningless.
     pub is_unrepeated: bool,
-    /// Only the host knows it, and it is no part of the stored trace.
+    /// The work that a deterministic run cost. Only the host measures it, and it is not part of the stored trace.
     #[serde(skip)]
     pub work: Option<Work>,
-    /// No check reads it, and a stored run has it as files.
+    /// The files that the run wrote. No check reads them, and a stored run keeps them as separate files.
     #[serde(skip)]
     pub written: Written,
-    /// The simulator records them together with the messages. A stored run has them in a file of their own.
+    /// The steps of simulated nodes, recorded together with their messages. A stored run keeps them in a separate file.
     #[serde(skip)]
     pub steps: Vec<StepRecord>,
-    /// The files of real nodes. No check reads them, and a stored run has them in a file of their own.
+    /// Listings of the files of real nodes. No check reads them, and a stored run keeps them in a separate file.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub listings: Vec<ListingRecord>,
 }
@@ -69,11 +69,11 @@ pub struct Facts {
 pub struct Stamp {
     pub time: Nanos,
     pub node: NodeId,
-    /// How many observations of the trace precede it. Times do not say that, because many are equal.
+    /// The number of observations in the trace before this fact. Timestamps cannot give that order, because many are equal.
     position: usize,
 }
 
-/// A fact that has a place in the stored trace.
+/// The content of a fact. In a stored run, each becomes an entry of the trace.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Payload {
     Note(Note),
@@ -88,7 +88,7 @@ enum Merged<'a> {
     Fact(&'a Stamp, &'a Payload),
 }
 
-/// An observation, or a [`Note`] as a sentence under its topic.
+/// One line of a run's event log: an observation of a node, or a [`Note`] formatted as text.
 pub struct LogLine<'a> {
     pub traced: Cow<'a, Traced>,
     pub note: Option<&'a Note>,
@@ -101,7 +101,7 @@ pub struct RecordedRun<'a> {
 }
 
 impl Recorded {
-    /// A run of which only the reason is known why it cannot be checked.
+    /// An empty run that holds only the reason why it cannot be checked.
     pub fn inconclusive(reason: String) -> Recorded {
         Execution { trouble: Some(reason), ..Execution::default() }.into()
     }
@@ -137,7 +137,7 @@ impl Recorded {
         self.trace.sort_by_key(|traced| (traced.time, traced.node));
     }
 
-    /// Makes a part of a long run from a part of its history, and from the requests and responses so far.
+    /// Splits a chunk off a long run. The chunk holds `history`, and the requests and responses so far, which are moved out of `self`.
     #[must_use]
     pub fn split_off(&mut self, history: Vec<Event>) -> Recorded {
         let is_exchange = |(_, payload): &mut (Stamp, Payload)| {
@@ -150,7 +150,7 @@ impl Recorded {
         }
     }
 
-    /// Puts those parts back into a sorted run.
+    /// Merges the chunks from `split_off` back into this run, whose trace must be sorted.
     pub fn rejoin(&mut self, parts: Vec<Recorded>) {
         if parts.is_empty() {
             return;
@@ -219,7 +219,7 @@ impl Stamp {
 }
 
 impl LogLine<'_> {
-    /// Whether it is too frequent for the log of its node.
+    /// Whether the line is left out of its node's log, as bookkeeping and client requests are, because they are too frequent.
     pub fn is_hidden(&self) -> bool {
         self.traced.observation.is_bookkeeping() || matches!(self.note, Some(Note::Exchange(_)))
     }
@@ -236,7 +236,7 @@ impl<'a> RecordedRun<'a> {
     }
 }
 
-/// For an execution that has no facts. [`stored::from_public`] finds those of a stored one.
+/// Wraps an execution that has no facts. For a stored execution use [`stored::from_public`], which extracts its facts.
 impl From<Execution> for Recorded {
     fn from(execution: Execution) -> Recorded {
         Recorded { execution, facts: Facts::default() }
