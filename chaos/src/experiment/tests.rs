@@ -54,7 +54,14 @@ fn plan(faults: &str) -> Plan {
 }
 
 fn has(plan: &Plan, kind: &str) -> bool {
-    plan.faults().iter().any(|planned| planned.fault.kind() == kind)
+    plan.all_faults().any(|fault| fault.kind() == kind)
+}
+
+/// The plan with a script that injects its first fault so many times.
+fn as_script(plan: Plan, times: usize) -> Plan {
+    let fault = plan.faults()[0].fault.clone();
+    let act = Act::Inject { fault, draw: 0, on: None, lasts: None, name: None };
+    plan.with_script(vec![ScriptStep::new(0, act); times])
 }
 
 /// A write of another key, the write of `x`, the faults, and the final read of `x`.
@@ -65,8 +72,8 @@ fn store(plan: &Plan, put: Result<Value, EventType>, get: Result<Value, EventTyp
         clients.did(0, (10, 20), ("put", "x", 1.into()), put);
         clients.did(0, (300, 310), ("get", "x", Value::Nil), get);
     });
-    for (index, planned) in plan.faults().iter().enumerate() {
-        let record = testing::fault(planned.fault.kind(), (100, 110), &[1], &[]);
+    for (index, fault) in plan.all_faults().enumerate() {
+        let record = testing::fault(fault.kind(), (100, 110), &[1], &[]);
         execution.faults.push(FaultRecord { index, ..record });
     }
     let (ready, healed, recovered) = (Some(at(0)), Some(at(200)), serves.then_some(at(310)));
@@ -420,9 +427,7 @@ fn an_outage_under_a_pause_gets_a_drill_only_if_a_kill_is_survived() {
         ),
         (|plan| cluster([true, false], plan), "recovery/did-not-serve@network", 3),
     ];
-    let mut plan = of_server("pause")
-        .with_script(vec![ScriptStep::new(0, Act::Heal)])
-        .edited(|new| new.nodes = 3);
+    let mut plan = as_script(of_server("pause"), 1).edited(|new| new.nodes = 3);
     plan.schedule.wait.overtime = Some(Overtime { limit: Overtime::LIMIT, has_deadline: false });
     for (program, expected, executions) in table {
         let context = Arc::new(Context { may_drill: true, ..Context::new(WorldKind::Exact) });
@@ -710,8 +715,7 @@ fn a_measurement_counts_siblings_of_a_rare_failure_and_prefers_a_plan_that_fails
 
 #[test]
 fn a_loop_that_ends_early_is_no_pass() {
-    let (mut plan, accepted) = (plan("kill"), &std::collections::BTreeSet::new());
-    plan.set_script(vec![ScriptStep::new(0, Act::Wait { time: Nanos(1) }); 20]);
+    let (plan, accepted) = (as_script(plan("kill"), 20), &std::collections::BTreeSet::new());
     let judge = |execution| Case::check(plan.clone(), execution, accepted, &Budget::default());
     let signature = &judge(volatile(&plan)).failures[0].signature();
     for (end, result) in [

@@ -128,6 +128,16 @@ fn a_lost_write_is_fixed_although_unacknowledged_values_still_vanish() {
 }
 
 #[test]
+fn with_may_lose_a_loss_behind_another_violation_has_its_own_id() {
+    for (last_read, expected) in [("c", ""), ("b", "linearizable/lost-write")] {
+        let (mut plan, execution) =
+            history("kv", &format!("put=a get=a put=b get=z put=c get={last_read}"));
+        plan.oracle.allowed_loss = Some(AllowedLoss::Recent(Nanos::from_millis(100)));
+        assert_eq!(open(plan, execution, &["linearizable/value-never-written"]), expected);
+    }
+}
+
+#[test]
 fn an_accepted_stale_read_covers_no_write_that_the_final_read_of_one_node_lacks() {
     let stale = "linearizable/stale-read";
     for (last_read, accepted, expected) in

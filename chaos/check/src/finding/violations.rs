@@ -240,7 +240,9 @@ fn anomalies(first: &Violation, plan: &Plan, execution: &Execution) -> Vec<Sympt
     let mut proofs = Vec::from_iter(match plan.oracle.allowed_loss {
         Some(allowed) => {
             let mut proofs = anomaly::of_read(&plan.oracle.model, execution, seen);
-            if let Some(read) = anomaly::excess_loss(&plan.oracle.model, execution, allowed) {
+            if !proofs.contains_key(&Anomaly::StaleRead)
+                && let Some(read) = anomaly::excess_loss(&plan.oracle.model, execution, allowed)
+            {
                 proofs.entry(Anomaly::LostWrite).or_insert(read);
             }
             proofs
@@ -273,8 +275,10 @@ fn anomalies(first: &Violation, plan: &Plan, execution: &Execution) -> Vec<Sympt
         all.push(Symptom::named(violation, &[name], headline.to_owned()));
     }
     if may_hide_loss
-        && let Some(read) = &anomaly::possible_loss(&plan.oracle.model, execution)
-        && plan.oracle.allowed_loss.is_none()
+        && let Some(read) = &match plan.oracle.allowed_loss {
+            Some(allowed) => anomaly::excess_loss(&plan.oracle.model, execution, allowed),
+            None => anomaly::possible_loss(&plan.oracle.model, execution),
+        }
     {
         let (violation, headline) =
             (by_read(read, Anomaly::LostWrite.defect()), title::headline(first));

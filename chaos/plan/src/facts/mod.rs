@@ -1,10 +1,10 @@
 //! What chaos records about a run besides its [`Execution`], which is public and cannot get new fields.
 //!
 //! Inside chaos a run travels as [`Recorded`], and its [`Facts`] are types. Stored runs and users' properties see them as
-//! notes and marks of the execution, and only [`compat`] converts between the two forms.
+//! notes and marks of the execution, and only [`stored`] converts between the two forms.
 //!
 //! A `Recorded` dereferences to its execution *without* the facts. Code that stores or compares a whole run must go
-//! through `compat`.
+//! through `stored`.
 
 pub mod capture;
 pub mod log_times;
