@@ -1,9 +1,9 @@
-//! Executes the trials of [experiments](chaos::experiment) beside ordinary runs, on all CPUs of a world.
+//! Executes the trials (extra executions) of [experiments](chaos::experiment) beside ordinary runs, on all CPUs of the backend.
 //!
-//! A free CPU gets a trial that an experiment waits for, else a new run, else a trial that will probably be needed later.
-//! Every experiment thus has a CPU before another can begin, which bounds their number.
+//! A free CPU gets a trial that an experiment waits for, else a new run, else a trial that will probably be needed later. Every experiment
+//! thus has a CPU before another can begin, which bounds the number of experiments.
 //!
-//! The repetition of a stalled run is the exception. It waits until no new run can start, and then has few others beside it.
+//! The repetition of a run that an overloaded host stalled is the exception: it waits until no new run can start and few plans execute.
 
 use super::worlds::trials::Show;
 use crate::record::CampaignEvent;
@@ -25,16 +25,15 @@ use std::time::{Duration, Instant};
 /// The time limit for checking one execution. A property that is undecided by then is unknown.
 pub(super) const CHECK_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// The number by which the world identifies every ordinary run in a [`Batch`]. Trials are numbered from 1.
+/// The number that identifies every ordinary run in a [`Batch`]. The extra executions of experiments are numbered from 1.
 const RUN: usize = 0;
 
-/// New runs pause when this many stalled runs wait for their repetition. Each holds an execution in memory, and a campaign may
-/// have no end.
+/// New runs pause when this many stalled runs await their repetition. Each stalled run is held in memory, and a campaign may have no end.
 const MAX_DEFERRED: usize = 32;
-/// Stalled runs are repeated with the world's number of jobs divided by this, so that they do not stall again.
+/// Stalled runs are repeated at the usual concurrency divided by this number, so that they do not stall again.
 const QUIET_DIVISOR: usize = 8;
 
-/// An experiment with the deadline at which it is stopped, even if it has trials left.
+/// An experiment with the deadline at which it is stopped, even if it wants further executions.
 pub(super) struct Task<T> {
     pub(super) experiment: Experiment<T>,
     pub(super) deadline: Option<Instant>,
@@ -50,7 +49,7 @@ impl<T> Task<T> {
     }
 }
 
-/// The source of a campaign's ordinary runs. Each finished run leads to an experiment, which usually needs no trial.
+/// The source of a campaign's ordinary runs. Each finished run leads to an experiment, which usually needs no further execution.
 pub(super) trait RunSource<T>: Sync {
     /// The plan of the next run. None if no run can start now; the conclusion of an experiment may change that.
     fn next(&self) -> Option<Plan>;
@@ -79,7 +78,7 @@ pub(super) fn run<T>(
     Scheduler { show, ..Scheduler::new(trials, Some(runs), concluded) }.finish();
 }
 
-/// Executes the trials of one experiment until it concludes, or until `limit` has passed.
+/// Executes the plans that one experiment proposes until the experiment concludes, or until `limit` has passed.
 pub fn conclude<T: Send>(
     trials: Trials<'_>,
     experiment: Experiment<T>,
@@ -96,8 +95,8 @@ pub fn conclude<T: Send>(
 
 struct Scheduler<'a, T> {
     trials: Trials<'a>,
-    /// How many trials of an experiment may start before their results are needed. An experiment reads results in order, so one
-    /// slow trial would otherwise leave CPUs idle.
+    /// How many of an experiment's executions may start before their results are needed. An experiment reads results in order, so one slow
+    /// execution would otherwise leave CPUs idle.
     ahead: usize,
     quiet_jobs: usize,
     show: Show<'a>,
@@ -109,7 +108,7 @@ struct Scheduler<'a, T> {
 struct State<T> {
     /// The experiments that have not concluded. Keys increase, so the oldest comes first.
     tasks: BTreeMap<usize, Task<T>>,
-    /// By their number in the batch, the trials that are executing and still needed, each with the key of its task.
+    /// The experiments' executions that are running and still needed, by their number in the batch, each with the key of its task.
     running: BTreeMap<usize, (usize, TrialId)>,
     /// The last key that was given out. `tasks` and `running` share this counter.
     last_key: usize,
@@ -121,7 +120,7 @@ struct State<T> {
 
 #[derive(Clone, Copy)]
 enum Wanted {
-    /// See [`Experiment::propose`].
+    /// An experiment's next execution, up to `ahead` before its result is needed. See [`Experiment::propose`].
     Trial { ahead: usize },
     /// The repetition of a stalled run, which starts only while fewer than `jobs` plans are executing.
     Repetition { jobs: usize },
@@ -162,8 +161,8 @@ impl<T> State<T> {
         Some((number, plan))
     }
 
-    /// Gives the result of a trial to its experiment. Returns the experiment's progress and any conclusion, or None if it no
-    /// longer needs the trial.
+    /// Gives the result of an execution to the experiment that proposed it. Returns the experiment's progress and any conclusion, or None
+    /// if the experiment no longer needs that result.
     fn observe(
         &mut self,
         number: usize,
@@ -217,8 +216,8 @@ impl<'a, T> Scheduler<'a, T> {
         state.tasks.insert(key, task);
     }
 
-    /// Executes all plans, and then stops the experiments that remain. Some remain only after an interruption, or if the world
-    /// has broken down.
+    /// Executes all plans, and then stops the experiments that remain. Experiments remain only after an
+    /// interruption, or if the backend has broken down.
     fn finish(self) {
         self.trials.world.execute(&self);
         self.stop(|_| true);

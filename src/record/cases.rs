@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 /// The maximum number of distinct tests, and of distinct assertions, that a campaign counts.
 const MOST: usize = 100_000;
 
-/// What became of an assertion in a run.
+/// The result of one of the user's assertions in a run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AssertionResult {
     #[serde(flatten)]
@@ -58,7 +58,7 @@ pub fn stopped_early(execution: &Recorded) -> bool {
     })
 }
 
-/// The summaries of the tests that failed after the first. A plan with a focus is about one test.
+/// By name, the summaries of the tests that failed after the first failed test. Empty if the plan focuses on one test.
 pub fn also_failed(plan: &Plan, execution: &Recorded) -> BTreeMap<String, String> {
     let others = |(_, note)| match note {
         Note::Command(CommandEnd { result: CommandResult::Failed(failure), .. }) => {
@@ -98,7 +98,7 @@ pub struct Cases {
     assertions: BTreeMap<(String, AssertionKind), AssertionTotal>,
 }
 
-/// Numbers of runs.
+/// The numbers of runs in which a test passed, failed and was skipped.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TestTotal {
     pub name: String,
@@ -109,7 +109,7 @@ pub struct TestTotal {
     time: (Nanos, u64),
 }
 
-/// Numbers of runs.
+/// The numbers of runs in which an assertion held and failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AssertionTotal {
     pub assertion: Assertion,
@@ -163,7 +163,7 @@ impl Cases {
         }
     }
 
-    /// The name of the test whose failures have this flaw.
+    /// The name of the failed test that a violation refers to. `of_violation` is the violation's flaw, a normalized test name.
     pub fn failed_test(&self, of_violation: &str) -> Option<&str> {
         self.tests
             .values()

@@ -10,8 +10,8 @@ use chaos::world::WorldKind;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-/// The number of attempted faults from which it is reported that none was injected. Fewer may all miss by chance, as when they
-/// wait for an election.
+/// The number of attempted faults needed before chaos reports that none was injected. Fewer attempts may all miss
+/// by chance, as when they wait for an election.
 const MISSES: u64 = 10;
 
 /// A diagnostic in a campaign.
@@ -32,8 +32,7 @@ impl Reported<'_> {
     }
 }
 
-/// All diagnostics of a campaign, the most severe first. `later` are those about findings and saved failures, each with its
-/// workload.
+/// All diagnostics of a campaign, the most severe first. `later` has the diagnostics about findings and saved failures, by workload.
 pub(super) fn all<'a>(
     start: &'a CampaignStart,
     runs: &'a Runs,
@@ -102,7 +101,7 @@ pub(super) fn all<'a>(
         if let Some(run) = part.repeated.first() {
             add(name, Diagnostic::RepeatedAfterStall { runs: part.repeated.runs }, Some(run));
         }
-        // If no run has a verdict, the logged error is the likely cause. It is then no warning, which the user could allow.
+        // If no run has a verdict, the logged error is the likely cause, so it is not reported as a warning that the user could allow.
         if let Some(run) = part.logged_errors.first()
             && part.tally.runs() > part.tally.unknown
         {
@@ -148,8 +147,7 @@ fn of_cases(start: &CampaignStart, runs: &Runs) -> Vec<Diagnostic> {
     all
 }
 
-/// A diagnostic about tests that failed in every exact run, and so are not flaky. A replay repeats one run, which cannot show
-/// that.
+/// A diagnostic about tests that failed in every deterministic run, and so are not flaky. A replay repeats one run, which cannot show that.
 fn always_failing(start: &CampaignStart, runs: &Runs) -> Option<Diagnostic> {
     let is_exact_test = WorldKind::named(&start.world) == WorldKind::Exact
         && start.workloads.iter().all(|it| it.test);
@@ -186,8 +184,7 @@ fn unexplained(part: &Part) -> Option<Diagnostic> {
     Some(Diagnostic::UnexplainedResponses { operations, commonest: commonest.clone() })
 }
 
-/// A diagnostic for each accepted finding that did not occur. There are none after a new failure, which can hide an accepted
-/// one.
+/// A diagnostic for each accepted finding that did not occur. Empty after a new failure, which can hide an accepted finding.
 fn accepted_not_seen(workload: &WorkloadStart, part: &Part) -> Vec<Diagnostic> {
     if part.tally.status() == Status::Invalid {
         return Vec::new();
@@ -254,7 +251,7 @@ fn of_totals(workload: &WorkloadStart, part: &Part, runs: &Runs) -> Vec<Diagnost
         all.push(Diagnostic::NoChecks);
     }
     for &property in &workload.requested {
-        // A property is missing if the variants of all runs skip it.
+        // A requested property has no totals if every run's variant of the workload skips that property.
         if part.properties.get(&property).is_some_and(|it| it.vacuous == it.runs && it.masked == 0)
         {
             all.push(Diagnostic::NothingToCheck { property });

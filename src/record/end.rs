@@ -22,11 +22,11 @@ use std::sync::Arc;
 pub struct CampaignEnd {
     pub start: CampaignStart,
     pub runs: Runs,
-    /// The failures that were examined.
+    /// For each failure that was examined, the faults that it needs.
     pub causes: Vec<Cause>,
-    /// An example of each finding, shrunk.
+    /// A minimized counterexample for each finding.
     pub shrunk: Vec<ShrunkRun>,
-    /// The controls that failed.
+    /// The failed control runs: violations that also occur with one client and no faults.
     pub controls: Vec<Control>,
     pub remarks: BTreeSet<Remark>,
     pub coverage: Option<Arc<Coverage>>,
@@ -36,11 +36,11 @@ pub struct CampaignEnd {
     pub elapsed: Nanos,
     /// CPU time of chaos itself, network switch included.
     pub tester_cpu: Nanos,
-    /// CPU time of all that chaos started: nodes, clients, and the kernels of exact runs.
+    /// CPU time of all processes that chaos started: nodes, clients, and the guest kernels of deterministic runs.
     pub node_cpu: Nanos,
 }
 
-/// How many runs reached a [mark](chaos_node::Mark) of a target.
+/// How many runs reached a [mark](chaos_node::Mark), a rare code path that the target reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MarkCount<'a> {
     pub target: &'a str,
@@ -99,7 +99,7 @@ impl CampaignEnd {
         own.min_by_key(|it| it.kind != *kind)
     }
 
-    /// The marks of each target, and how many runs reached them.
+    /// The marks (rare code paths) that each target declares, and how many runs reached each mark.
     pub fn marks(&self) -> Vec<MarkCount<'_>> {
         let mut marks = Vec::new();
         for (target, known) in &self.start.marks {
@@ -146,7 +146,7 @@ impl CampaignEnd {
         diagnostics::all(&self.start, &self.runs, later)
     }
 
-    /// Whether `--fail-fast` has nothing left to run: a violation was not expected, or all workloads have shown theirs.
+    /// Whether `--fail-fast` can stop: an unexpected violation occurred, or every workload has shown its expected violation.
     pub fn is_decided(&self) -> bool {
         let mut failed = 0;
         for workload in &self.start.workloads {
@@ -166,8 +166,8 @@ impl CampaignEnd {
         all.filter_map(|own| Some((own, self.expectation(own)?))).collect()
     }
 
-    /// Whether a workload showed the violation that it expects. None if it expects none, if it has no finished run, or if there
-    /// was no violation but some run is unknown.
+    /// Whether a workload showed its expected violation. None if the workload expects no violation or has no finished run, or if there was
+    /// no violation but some run is unknown.
     pub fn expectation(&self, workload: &WorkloadStart) -> Option<Expectation> {
         let (property, part) = (workload.expect?, self.runs.part(&workload.name)?);
         let found = part.violated(property);
@@ -191,7 +191,7 @@ impl CampaignEnd {
         self.decide(workload, &self.diagnostics())
     }
 
-    /// The result of one workload. If its expected violation is missing, it has failed, unless the campaign was interrupted.
+    /// The result of one workload. A workload whose expected violation is missing has failed, unless the campaign was interrupted.
     fn decide(&self, workload: &WorkloadStart, diagnostics: &[Reported<'_>]) -> Status {
         let of_runs = match self.expectation(workload) {
             Some(Expectation::Met { .. }) => Status::Valid,
@@ -204,13 +204,13 @@ impl CampaignEnd {
         if lacks_evidence { of_runs.max(Status::Unknown) } else { of_runs }
     }
 
-    /// The failed control of a run's first violation.
+    /// The control run (one client, no faults) that violated the same property as this run's first violation, if any.
     pub fn control(&self, run: &RunRecord) -> Option<&Control> {
         let property = run.violation()?.property;
         self.controls.iter().find(|it| it.workload == run.workload && it.property == property)
     }
 
-    /// The containers of one kind.
+    /// The sorted names of the container services of this kind, across all workloads.
     pub fn services(&self, kind: ServiceKind) -> Vec<String> {
         let parts = self.start.workloads.iter().filter_map(|own| self.runs.part(&own.name));
         let own =
@@ -257,8 +257,8 @@ impl CampaignEnd {
 
     /// Merges new failures into those that are already saved, and sorts them.
     ///
-    /// A saved failure stays even if it passes now; the user may delete it. A new failure of the same finding is
-    /// added only if all saved ones pass now. It replaces those that are stale.
+    /// A saved failure stays even if it passes now; the user may delete it. A new failure of the same finding is added only if all saved
+    /// failures of that finding pass now or are stale. The new failure replaces the stale ones.
     pub fn merge_regressions(
         &self,
         known: &[Regression],
@@ -291,16 +291,16 @@ impl CampaignEnd {
         !self.is_stale(known) && self.recurrence(known) != Recurrence::Passes
     }
 
-    /// Whether a regression's workload has changed so that it gets another plan, which does not fail in the same way.
+    /// Whether a saved failure is outdated: its changed workload yields another plan, which does not fail in the same way.
     fn is_stale(&self, known: &Regression) -> bool {
         let tried = self.start.regressions().iter().find(|tried| tried.regression == *known);
         tried.is_some_and(|tried| tried.changed) && self.recurrence(known) != Recurrence::StillFails
     }
 
-    /// The saved failure that all runs repeated and none showed, unless a run is unknown.
+    /// The saved failure that a replay did not reproduce in any run. None if a run is unknown.
     ///
-    /// That does not prove it fixed: the kernel schedules real processes differently each time, and another version
-    /// of chaos may have saved the run. So it has an exit code of its own, and the report names the reason.
+    /// Not reproducing does not prove a fix: the kernel schedules real processes differently each time, and another version of chaos may
+    /// have saved the run. So this outcome has its own exit code, and the report names the reason.
     pub fn missed(&self) -> Option<NotReproduced<'_>> {
         let saved = self.start.repeats()?;
         let verification = self.runs.verification.as_ref();
@@ -335,7 +335,7 @@ impl CampaignEnd {
         Some(NotReproduced { kind: &saved.kind, why, retry })
     }
 
-    /// Why a run of the simulator shows no failure any more.
+    /// Explains why a replay in the simulator did not reproduce the saved failure.
     fn sim_cause(&self, saved: &SavedFailure, same_trace: bool) -> String {
         let target = self.start.workloads.first().map_or("", |workload| workload.target.as_str());
         match saved.rules {
@@ -371,7 +371,7 @@ impl CampaignEnd {
     }
 }
 
-/// Why an exact replay shows no failure any more.
+/// Explains why a deterministic replay (`--exact`) did not reproduce the saved failure.
 fn exact_cause(saved: &SavedFailure) -> String {
     match saved.changes.as_deref() {
             None => "an exact run reproduces only with the same programs, kernel and build of chaos"

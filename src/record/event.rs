@@ -23,21 +23,21 @@ pub enum CampaignEvent {
         time: Option<Nanos>,
         duration: Nanos,
     },
-    /// What an exact run is doing at this virtual time. A trial has no seed.
+    /// What a deterministic run is doing at this virtual time. `seed` is None for a trial (an extra execution, as in shrinking).
     IsAt {
         seed: Option<u64>,
         status: RunStatus,
         time: Nanos,
     },
-    /// An execution of a control, a drill, a shrink or a verification is over.
+    /// An extra execution has ended, such as one for a control run, for shrinking or for verifying a fix.
     TrialEnded,
     /// With `-n auto`, about how many runs the campaign will have in all.
     Estimated(u64),
-    /// An exact run has failed. Before it is saved, it may be executed a second time.
+    /// A deterministic run has failed. The run may be executed a second time before it is saved.
     Failed(Box<RunRecord>),
     /// A run that had finished before the campaign was resumed.
     Recalled(Box<RunRecord>),
-    /// A run is checked, and its folder is written if it has one.
+    /// A run has been checked and, if it is to be saved, its folder has been written.
     RunEnded(Box<RunRecord>),
     /// A run would blame a container that may be a slow job, so the project runs for this time without faults.
     Watching {
@@ -53,16 +53,16 @@ pub enum CampaignEvent {
         workload: String,
         seed: u64,
     },
-    /// A run is repeated with fewer faults, to find out which it needs.
+    /// A failed run is repeated with fewer faults, to find out which faults the failure needs.
     Examining(Box<RunRecord>),
     /// A failing run is being shrunk, and this is the smallest case so far.
     Shrinking {
         run: Box<RunRecord>,
         size: Option<Size>,
     },
-    /// A counterexample is saved. The event is repeated when it also has its rate.
+    /// A counterexample was saved. The event is sent again once the counterexample's failure rate is measured.
     Shrunk(Box<ShrunkRun>),
-    /// Shrinking has found the dimensions of the machine that the failure of a test needs.
+    /// Shrinking has found which variations of the simulated machine, such as preemption, a test's failure needs.
     Narrowed {
         run: Box<RunRecord>,
         needs: String,
@@ -74,7 +74,7 @@ pub enum CampaignEvent {
         title: String,
         /// The number of schedules that must pass.
         schedules: u64,
-        /// The number of all trials: those schedules, and the executions of the failure's original plans.
+        /// The total number of executions: those schedules, and the failure's original plans.
         trials: u64,
         /// The number of schedules that passed before an interruption.
         done: u64,

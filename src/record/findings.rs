@@ -1,7 +1,7 @@
-//! The findings of a campaign: its failures, grouped by what they need.
+//! The findings of a campaign: its failures, grouped by their symptom and the faults that they need.
 //!
-//! Another failure with the symptom of a finding counts for it if its run had all faults that the finding needs, unless
-//! a trial shows that it has another cause. That guess is never made for an accepted finding, where it would hide something.
+//! Another failure with a finding's symptom is attributed to the finding if its run had all faults that the finding needs, unless a rerun
+//! shows another cause. That guess is never made for an accepted finding, where it could hide a new bug.
 
 use super::end::{CampaignEnd, Recurrence};
 use super::run::{Cause, Control, RunRecord, ShrunkRun};
@@ -32,25 +32,25 @@ pub struct Finding<'a> {
     pub id: Id,
     pub title: Title,
     pub state: State<'a>,
-    /// Whether `id` may name faults that the finding does not need, because trials are missing.
+    /// Whether `id` may name faults that the finding does not need, because reruns with fewer faults have yet to be made.
     pub is_provisional: bool,
     pub runs: u64,
-    /// A run with as few other faults as possible, and its failure.
+    /// The run that shows the finding with the fewest other faults. `failure` is that run's failure.
     pub example: &'a RunRecord,
     pub failure: Failure,
     /// Some other runs with this finding.
     pub others: Vec<&'a RunRecord>,
     /// The properties that the finding's runs violated only as a consequence of it.
     pub consequences: BTreeSet<Property>,
-    /// Whether the histories of some runs leave open which anomaly they have.
+    /// Whether some of the finding's runs have a history that fits more than one anomaly.
     has_ambiguous: bool,
     /// Whether the workload also has another anomaly. An ambiguous history could then be either, and does not count for this
     /// finding.
     needs_proof: bool,
-    /// The faults that the finding needs. None until it is examined.
+    /// The faults that the finding needs. None until the finding is examined.
     pub cause: Option<&'a Cause>,
     pub shrunk: Option<&'a ShrunkRun>,
-    /// The control without faults, if it violates the same property.
+    /// The control run (one client, no faults), if that run violates the same property.
     pub control: Option<&'a Control>,
 }
 
@@ -114,7 +114,7 @@ impl<'a> Finding<'a> {
         }
     }
 
-    /// The finding's line for `regressions.jsonl`, still without a plan and a commit. None if it is accepted or expected.
+    /// The finding's line for `regressions.jsonl`, still without a plan and a commit. None if the finding is accepted or expected.
     pub fn regression(&self, world: WorldKind, mutant: Option<&str>) -> Option<Regression> {
         let run = self.example;
         let expected = self.workload.expect.and_then(|it| run.verdict(it));
@@ -138,7 +138,7 @@ impl<'a> Finding<'a> {
         })
     }
 
-    /// The smaller case, unless the failure did not reproduce or the case was not saved.
+    /// The shrunk run, unless the failure did not reproduce or the shrunk run was not saved.
     pub fn counterexample(&self) -> Option<&'a ShrunkRun> {
         let reproduced =
             |it: &ShrunkRun| it.is_from_elsewhere() || it.replays.is_none_or(|it| it.failed > 0);
@@ -163,7 +163,7 @@ impl<'a> Finding<'a> {
             .unwrap_or(&self.failure.summary)
     }
 
-    /// Why [verifying](Finding::verify) cannot succeed, if it cannot.
+    /// A warning if the failure is too rare for [verifying](Finding::verify) a fix to succeed.
     pub fn verify_caveat(&self) -> Option<String> {
         let rate = self.shrunk?.rate.filter(|it| it.passes_needed().is_none())?;
         Some(format!(
@@ -201,8 +201,8 @@ impl CampaignEnd {
         all
     }
 
-    /// The failures of a workload in groups, before [one includes another](Finding::includes). Groups that need the fewest
-    /// faults come first.
+    /// The failures of a workload in groups, before a group that [includes another](Finding::includes) absorbs it. Groups that need the
+    /// fewest faults come first.
     pub fn groups_of<'a>(&'a self, workload: &'a WorkloadStart) -> Vec<Finding<'a>> {
         let groups = self.runs.part(&workload.name).into_iter().flat_map(|part| &part.suspicions);
         let mut groups: Vec<_> =
@@ -268,7 +268,7 @@ impl CampaignEnd {
         })
     }
 
-    /// Whether a run or a trial of this workload has shown a symptom, or one that it could be.
+    /// Whether any run or extra execution of this workload has shown the symptom of `id`, or an ambiguous symptom that may be the same.
     pub fn has_symptom(&self, workload: &str, id: &Id) -> bool {
         let of_runs = self.runs.part(workload).into_iter().flat_map(|part| part.suspicions.keys());
         let of_trials = self.remarks.iter().filter_map(|remark| match &remark.diagnostic {
@@ -340,7 +340,7 @@ impl CampaignEnd {
         Some((self.start.verifies()?, self.runs.verification.as_ref()?))
     }
 
-    /// Whether a verification has met a failure that its counterexample does not show already.
+    /// Whether the verification of a fix found a failure other than the one that is being verified.
     pub fn has_met_failure(&self) -> bool {
         self.verified().is_some_and(|(_, verification)| verification.now.failed == 0)
             && self.runs.tally.status() == Status::Invalid

@@ -38,10 +38,11 @@ pub struct RunRecord {
     pub feedback: Vec<Sighting>,
     #[serde(default, skip_serializing_if = "Progress::is_empty")]
     pub progress: Progress,
-    /// The seed of an exact run's boot. None stands for [the boot that the run's seed implies](chaos::plan::Boot::of).
+    /// The seed of the cluster's boot in a deterministic run. None stands for [the boot that the run's seed
+    /// implies](chaos::plan::Boot::of).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub boot: Option<u64>,
-    /// The machine of an exact run that is not valid.
+    /// The simulated machine of a deterministic run, kept only if the run failed or is unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub machine: Option<Box<Machine>>,
     pub status: Status,
@@ -55,13 +56,13 @@ pub struct RunRecord {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub indeterminate: BTreeMap<String, u64>,
     pub faults: FaultCounts,
-    /// How many of `faults` belong to the drill or the tour that ends a run. Each of those counts as applied.
+    /// How many of `faults` belong to the run's final test of serving with nodes down or cut off. Each of those counts as applied.
     #[serde(default)]
     pub drill_faults: u64,
     /// Whether a fault caused a failed request, a retry or a leader change. None if no fault took effect.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub noticed: Option<bool>,
-    /// The faults that the run's world cannot inject, each with the world that can.
+    /// The faults that the run's execution mode cannot inject, each described with the mode that can.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub left_out: BTreeSet<String>,
     /// The tests of the project's suite that are not checked, because they did not pass twice before the faults.
@@ -70,7 +71,7 @@ pub struct RunRecord {
     /// The run's first fault that failed, with the error, if no fault was injected.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub not_injected: Option<String>,
-    /// For each kind of fault, how often it was due and injected. The drill is not counted.
+    /// For each kind of fault, how often it was due and injected. The kills of the final drill, after recovery, are not counted.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub injections: BTreeMap<String, Injections>,
     #[serde(default, skip_serializing_if = "Services::is_empty")]
@@ -81,7 +82,7 @@ pub struct RunRecord {
     /// Which roles the victims of effective faults had.
     #[serde(default, skip_serializing_if = "Coverage::is_empty")]
     pub coverage: Coverage,
-    /// The [marks](chaos_node::Mark) of the target that the run's nodes reached.
+    /// The [marks](chaos_node::Mark) (rare code paths that the target declares) that the run's nodes reached.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub reached: BTreeSet<String>,
     /// The tests that the command of `chaos test` reported, or the commands of a template.
@@ -119,15 +120,15 @@ pub struct RunRecord {
     /// How the system reacted to faults, such as by electing a leader. Simulated runs do not count reactions.
     #[serde(default, skip_serializing_if = "Reactions::is_empty")]
     pub reactions: Reactions,
-    /// Why the generated steps of a valid run ended early.
+    /// Why the generated script of a valid run ended early: the reaction of the system that a step awaited in vain.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub missed_reaction: Option<String>,
     /// How long a valid run took to recover from its faults.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub recoveries: Vec<Recovery>,
-    /// How long the cluster ran, in the time of its world.
+    /// How long the cluster ran: in virtual time if the run is deterministic, and otherwise in real time.
     pub cluster_time: Nanos,
-    /// The system calls and page faults of an exact run.
+    /// The counts of system calls and page faults, if the run is deterministic (`--exact`).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub work: Option<Work>,
     /// A hash of all events of a simulated run.
@@ -143,7 +144,7 @@ pub struct RunRecord {
     /// The kind of the first violation.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kind: Option<ViolationKind>,
-    /// The [fingerprint](chaos::plan::Plan::fingerprint) of a plan that violates something.
+    /// The [fingerprint](chaos::plan::Plan::fingerprint) of the run's plan, if the run violated a property.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub plan: Option<String>,
 }
@@ -163,7 +164,7 @@ impl RunRecord {
         outcome.map(|outcome| &outcome.verdict)
     }
 
-    /// The first violation. Others are often its consequences.
+    /// The run's first violation. Later violations are often consequences of the first.
     pub fn violation(&self) -> Option<&Violation> {
         foremost(&self.outcomes)
     }
@@ -183,8 +184,8 @@ impl RunRecord {
             && !self.failures.iter().any(is_own)
     }
 
-    /// For each test that failed after the first, a copy of the record with that test as its violation. So a test that always
-    /// fails hides no other.
+    /// For each test that failed after the first, a copy of the record with that test as its violation, so that a test that always fails
+    /// does not hide other failures.
     pub fn other_failures(&self) -> impl Iterator<Item = RunRecord> {
         self.also_failed.iter().map(|(test, summary)| {
             let evidence =
@@ -214,7 +215,7 @@ impl RunRecord {
     }
 }
 
-/// The faults that the failure of a run needs, as far as trials have shown.
+/// The faults that the failure of a run needs, as far as reruns with fewer faults have shown.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Cause {
     pub workload: String,
@@ -223,16 +224,16 @@ pub struct Cause {
     pub suspected: Id,
     pub id: Id,
     pub title: Title,
-    /// The smallest plan that shows the failure in the campaign's mode. None if that is the run's own plan.
+    /// The smallest plan that shows the failure in the campaign's execution mode. None if the run's own plan is the smallest.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub plan: Option<Box<Plan>>,
-    /// How often that plan shows the failure under other schedules.
+    /// How often `plan` shows the failure under other schedules.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rate: Option<Rate>,
-    /// The events that must still occur in a trial after a fix, so that its pass counts as evidence.
+    /// The events that must still occur in a rerun after a fix, for a passing rerun to count as evidence.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub witnesses: BTreeSet<Witness>,
-    /// Whether trials have yet to show that the failure needs all faults in `id`.
+    /// Whether reruns have yet to show that the failure needs all faults in `id`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_provisional: bool,
     /// Whether `plan` is already shrunk.
@@ -249,7 +250,7 @@ impl Cause {
     }
 }
 
-/// A diagnostic about the trials of a finding.
+/// A diagnostic that arose after a workload's runs, such as while a finding was examined or shrunk.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Remark {
     pub workload: String,
@@ -296,14 +297,14 @@ pub struct ShrunkRun {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unfinished: bool,
     pub size: Size,
-    /// How often the failure reproduced on real processes. If it never did, shrinking there removed nothing. None in a
-    /// deterministic campaign, and if there was no time to measure it.
+    /// How often the failure reproduced on real processes. If it never did, shrinking on real processes removed nothing. None in a
+    /// deterministic campaign, and if there was no time to measure the rate.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replays: Option<Rate>,
     /// Whether this case was found in the simulator, while the original run was on real processes.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub simulated: bool,
-    /// If the counterexample is an exact run, whether a second execution was identical. If the original run was on real
+    /// If the counterexample is a deterministic run (`--exact`), whether a second execution was identical. If the original run was on real
     /// processes, `replays` is set too.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub exact: Option<bool>,
@@ -314,7 +315,7 @@ pub struct ShrunkRun {
 }
 
 impl ShrunkRun {
-    /// Whether the original run was on real processes, and the counterexample comes from a deterministic world.
+    /// Whether the original run was on real processes, and the counterexample comes from the simulator or from `--exact`.
     pub fn is_from_elsewhere(&self) -> bool {
         self.simulated || (self.exact.is_some() && self.replays.is_some())
     }
@@ -373,14 +374,14 @@ pub struct Service {
     /// Whether the service had exited with 0 before the faults, as a migration does.
     #[serde(rename = "job")]
     pub is_job: bool,
-    /// None unless the service is a container.
+    /// The kind of container, such as a job. None unless the service is a container.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kind: Option<ServiceKind>,
     /// The number of effective faults that hit the service, by their kind.
     pub faults: BTreeMap<String, u64>,
 }
 
-/// A failed control: the workload violates a property even with one client and without faults.
+/// A failed control run: the workload violates a property even with one client and without faults.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Control {
     pub workload: String,
@@ -391,16 +392,16 @@ pub struct Control {
 /// The effective faults by their kind, counted by the roles of their victims.
 pub type Coverage = BTreeMap<String, VictimRoles>;
 
-/// Faults by the roles of the nodes at the time of injection.
+/// Counts of faults, by whether they hit a leader at the time of injection.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VictimRoles {
-    /// A leader was among the victims.
+    /// The faults that had a leader among their victims.
     pub leader: u64,
-    /// Another node was leader.
+    /// The faults that missed the leader.
     pub others: u64,
-    /// No node was leader.
+    /// The faults injected while no node was leader.
     pub leaderless: u64,
-    /// No node had reported a role yet.
+    /// The faults injected before any node had reported a role.
     pub untold: u64,
 }
 

@@ -17,7 +17,7 @@ use std::path::PathBuf;
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(from = "StoredStart", into = "StoredStart")]
 pub struct CampaignStart {
-    /// The campaign's name: that of its workload if there is only one.
+    /// The campaign's name, which is the workload's name if there is only one workload.
     pub workload: String,
     /// The workloads, in the order in which they take turns.
     pub workloads: Vec<WorkloadStart>,
@@ -27,7 +27,7 @@ pub struct CampaignStart {
     pub jobs: usize,
     /// The first seed of each workload. Each following run adds 1.
     pub seed: u64,
-    /// The name of the world that executes the runs, such as `simulation` or `processes on loopback`.
+    /// The name of the backend that executes the runs, such as `simulation` or `processes on loopback`.
     pub world: String,
     /// The diagnostics about the whole campaign, as opposed to one of its workloads.
     pub diagnostics: BTreeSet<Diagnostic>,
@@ -37,7 +37,7 @@ pub struct CampaignStart {
     pub versions: BTreeSet<String>,
     /// The folder of the results.
     pub out: PathBuf,
-    /// The marks that each target declares, by the target's name.
+    /// The marks (rare code paths that runs should reach) that each target declares, by the target's name.
     pub marks: BTreeMap<String, Marks>,
     pub kind: CampaignKind,
 }
@@ -76,9 +76,9 @@ pub struct VerificationStart {
     pub failure: Option<Box<SavedFailure>>,
     /// The files and settings that have changed since the failure, each as a clause.
     pub changes: Vec<String>,
-    /// The number of trials that a correct fix must pass besides the runs. Only the progress bar needs it, so it is not stored.
+    /// The number of extra executions that a correct fix must pass besides the runs. Not stored, as only the progress bar needs it.
     pub trials: u64,
-    /// The recipe of the search that found the failure, with which this campaign's own findings can be verified.
+    /// The options and workload texts of the search that found the failure. They are needed to verify this campaign's own findings.
     pub recipe: Option<serde_json::Value>,
     /// The command line that started the verification, without its number of runs.
     pub command: Option<String>,
@@ -114,8 +114,8 @@ impl CampaignStart {
         }
     }
 
-    /// The severity of a diagnostic after `allow_warnings` and `--deny-warnings`. With None it concerns all workloads, and a
-    /// warning is allowed only if each allows it.
+    /// The severity of a diagnostic after `allow_warnings` and `--deny-warnings`. If `workload` is None, the diagnostic concerns all
+    /// workloads, and a warning is allowed only if every workload allows it.
     pub fn severity(&self, diagnostic: &Diagnostic, workload: Option<&str>) -> Severity {
         let code = diagnostic.code();
         let mut concerned =
@@ -131,14 +131,14 @@ impl CampaignStart {
         }
     }
 
-    /// The index of a workload in `workloads`, or their number if none has that name.
+    /// The index of a workload in `workloads`, or the length of that list if no workload has the name.
     pub fn position(&self, workload: &str) -> usize {
         let position = self.workloads.iter().position(|own| own.name == workload);
         position.unwrap_or(self.workloads.len())
     }
 }
 
-/// The [marks](chaos_node::Mark) of a target by name, each with its description.
+/// The [marks](chaos_node::Mark) of a target (rare code paths that runs should reach) by name, each with its description.
 pub type Marks = BTreeMap<String, String>;
 
 /// A workload of a campaign.
@@ -196,7 +196,7 @@ pub struct WorkloadStart {
     pub accepted: BTreeMap<Id, String>,
 }
 
-/// A finding with all that the verification of its fix needs, besides a plan.
+/// A finding as it is saved: everything that is needed to verify a fix, except the plan.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct SavedFinding {
     pub id: Id,
@@ -204,10 +204,10 @@ pub struct SavedFinding {
     /// How often the finding's plan failed under other schedules, before the fix.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub before: Option<Rate>,
-    /// The events that must still occur in a trial after the fix, so that its pass counts as evidence.
+    /// The events that must still occur in a rerun after the fix, for a passing rerun to count as evidence.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub witnesses: BTreeSet<Witness>,
-    /// See [`Signature::Symptom`].
+    /// Whether a history that fits several anomalies does not count as this finding. See [`Signature::Symptom`].
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub needs_proof: bool,
     /// For a regression, a hash of the project's files at the time of the failure.
@@ -246,14 +246,14 @@ pub struct Regression {
     /// The workload's name.
     pub workload: String,
     pub world: WorldKind,
-    /// The mutant that the command line enabled.
+    /// The deliberate bug that `--mutant` enabled.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mutant: Option<String>,
     pub seed: u64,
-    /// The seed of an exact run's boot. None stands for [the boot that `seed` implies](chaos::plan::Boot::of).
+    /// The seed of the cluster's boot in a deterministic run. None stands for [the boot that `seed` implies](chaos::plan::Boot::of).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub boot: Option<u64>,
-    /// The machine of an exact run.
+    /// The simulated machine, if the run was deterministic (`--exact`).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub machine: Option<Box<Machine>>,
     /// The plan's fingerprint.
@@ -267,7 +267,7 @@ pub struct Regression {
     pub violation: String,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub finding: Option<SavedFinding>,
-    /// The whole plan of the failure. If it is set, `seed` is only the regression's id.
+    /// The whole plan of the failure. If this field is set, `seed` is only the regression's id.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stored: Option<StoredPlan>,
     /// If `stored` is a script, the plan of the run that it was derived from. An incomplete fix may pass the script, and still
@@ -276,13 +276,13 @@ pub struct Regression {
     pub original: Option<StoredPlan>,
 }
 
-/// Regressions differ in their fingerprints already, so it has no part in their order.
+/// A plan in a regression. All such plans compare as equal, because regressions already differ in their plan fingerprints.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct StoredPlan(pub Box<Plan>);
 
 impl StoredPlan {
     fn new(mut plan: Plan, id: u64) -> StoredPlan {
-        // Commands may have secrets, and the file is committed.
+        // Commands are removed because they may contain secrets, and `regressions.jsonl` is committed.
         plan.oracle.invariants.clear();
         let only_test = plan.only_test();
         if plan.target.has_test_command() {
@@ -323,7 +323,7 @@ impl Regression {
         self.finding.as_ref().map_or_else(by_kind, SavedFinding::signature).matches(failure)
     }
 
-    /// Whether this regression replaces `earlier`: both are of one finding, and only this one has a failure rate. An interrupted
+    /// Whether this regression replaces `earlier`: both belong to the same finding, and only `self` has a failure rate. An interrupted
     /// campaign saves a regression without a rate, and perhaps with a provisional id.
     pub fn completes(&self, earlier: &Regression) -> bool {
         let (Some(new), Some(old)) = (&self.finding, &earlier.finding) else { return false };
@@ -372,14 +372,14 @@ pub struct SavedFailure {
     pub folder: PathBuf,
     /// The kind of the run's first violation.
     pub kind: ViolationKind,
-    /// The name of the world that executed the run.
+    /// The name of the backend that executed the run, such as `simulation`.
     pub world: String,
     /// The version of the simulator's rules that the run's plan was made for.
     pub rules: u32,
-    /// A hash of the run's events, if its world is deterministic.
+    /// A hash of the run's events, if the run was deterministic.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trace_hash: Option<TraceHash>,
-    /// How the inputs of an exact run have changed since, if it recorded them.
+    /// How the inputs of a deterministic run have changed since it was saved. None if the run did not record its inputs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub changes: Option<Vec<String>>,
 }

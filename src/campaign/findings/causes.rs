@@ -1,4 +1,4 @@
-//! Chooses the findings that get a control, a search for the faults that they need, and a measurement.
+//! Examines findings: a control run without faults, a search for the faults that each needs, and a measurement of its failure rate.
 
 use super::examiner::Examiner;
 use super::subject::Subject;
@@ -13,7 +13,7 @@ use chaos::world::WorldKind;
 use chaos_checker::Budget;
 use std::collections::BTreeSet;
 
-/// The most failures of a workload that are examined, shrunk or measured. The ids of the others stay provisional.
+/// The maximum number of a workload's failures that are examined, shrunk or measured. The ids of the others may name needless faults.
 pub(super) const MAX_FINDINGS: usize = 12;
 
 impl Examiner<'_> {
@@ -93,7 +93,7 @@ impl Examiner<'_> {
     }
 
     fn find_cause(&self, subject: &mut Subject, run: Case, results: &mut Results) {
-        // The run is shrunk first, because trials of a small counterexample are much faster.
+        // The run is shrunk first, because reruns of a small counterexample are much faster.
         let small = self.shrink_early(subject, &run, results);
         results.emit(&CampaignEvent::Examining(Box::new(subject.run.clone())));
         let start = small.clone().unwrap_or(run);
@@ -111,8 +111,8 @@ impl Examiner<'_> {
         }
     }
 
-    /// Shrinks a failed exact run before its faults are examined. None if the smaller case needs other faults, or if an accepted
-    /// finding could explain it.
+    /// Shrinks a failed deterministic run before its faults are examined. None if the smaller case needs other faults, or if an accepted
+    /// finding could explain the smaller case.
     fn shrink_early(
         &self,
         subject: &mut Subject,
@@ -132,8 +132,7 @@ impl Examiner<'_> {
         subject.cause.is_shrunk.then_some(case)
     }
 
-    /// Measures the failure rate of each new finding that has none in the campaign's mode. Its regression needs the rate to
-    /// verify a fix.
+    /// Measures the failure rate of each new finding that lacks a rate in the campaign's mode. Verifying a fix needs that rate.
     pub fn measure_findings(&self, results: &mut Results) {
         let mut findings = results.so_far().findings();
         findings.retain(|finding| {
@@ -150,8 +149,7 @@ impl Examiner<'_> {
     }
 }
 
-/// The next failure that was attributed to a known finding without trials, with those of its suspected faults that no such
-/// finding needs.
+/// The next failure that was attributed to a known finding without a rerun, with its suspected faults that no such finding needs.
 fn next_guess(results: &Results, workload: &WorkloadStart) -> Option<(Subject, Needs)> {
     let mut groups = results.so_far().groups_of(workload);
     groups.retain(|group| group.state == State::New);
@@ -161,7 +159,7 @@ fn next_guess(results: &Results, workload: &WorkloadStart) -> Option<(Subject, N
     open.find_map(|group| Some((Subject::of(group), unexplained(&group.id, &known)?)))
 }
 
-/// Whether each finding of a property has a script that passes without its faults. Such a finding needs no further control.
+/// Whether each finding of a property has a script that passes without its faults. A control run without faults is then needless.
 fn needs_faults(results: &Results, workload: &str, property: Property) -> bool {
     let mut findings = results.so_far().findings();
     findings.retain(|finding| {

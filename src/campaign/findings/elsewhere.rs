@@ -1,8 +1,8 @@
-//! Reproduces a failure of real processes in a deterministic world, where it can be shrunk.
+//! Reproduces a failure of real processes in a deterministic backend, where the failure can be shrunk.
 //!
-//! On real processes the kernel decides in which order messages arrive. A failure that needs a rare order does not reproduce
-//! there, and any other takes many slow runs to shrink. The simulator tries thousands of orders in seconds, and exact runs do
-//! the same for programs that the simulator cannot run. A failure that either finds reproduces from its seed.
+//! On real processes the kernel decides in which order messages arrive. A failure that needs a rare order does not reproduce there, and any
+//! other takes many slow runs to shrink. The simulator tries thousands of orders in seconds, and `--exact` does the same for programs that
+//! the simulator cannot run. A failure that either backend finds reproduces from its seed.
 
 use super::examiner::TIME_LIMIT;
 use crate::campaign::config::options::WorldOptions;
@@ -14,18 +14,18 @@ use chaos::world::World;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-/// How long to look for a seed that fails: in the simulator, and in exact runs.
+/// How long to look for a seed that fails: first in the simulator, then in deterministic mode (`--exact`).
 const SEARCH: [Duration; 2] = [Duration::from_secs(6), Duration::from_secs(30)];
 
-/// A failure that was reproduced and shrunk in a deterministic world, with that world.
+/// A failure that was reproduced and shrunk in a deterministic backend, with that backend.
 pub struct Again<'t> {
     pub world: Box<dyn World + 't>,
     pub options: WorldOptions,
     pub shrunk: Shrunk,
 }
 
-/// Looks for the same failure in the simulator, and else in exact runs. None if neither can run the target on this machine, or
-/// shows the failure in time.
+/// Looks for the same failure in the simulator, and else in deterministic mode (`--exact`). None if neither backend can run the target on
+/// this machine and show the failure in time.
 pub fn again<'t>(
     plan: &Plan,
     goal: &Goal,

@@ -1,4 +1,4 @@
-//! Executes the experiments about a finding, and saves their trials beside its run.
+//! Executes the experiments about a finding, and saves their trials (extra executions) in the folder of the finding's run.
 
 use super::recalled::Interrupted;
 use super::subject::Subject;
@@ -29,8 +29,8 @@ const SHORTEST_LIMIT: Duration = Duration::from_secs(60);
 #[derive(Clone, Copy)]
 pub struct Examiner<'a> {
     pub spec: &'a Spec,
-    /// The world that executes the trials, and its options. They are the campaign's, unless the failure was reproduced in
-    /// another mode.
+    /// The backend that executes the experiments, and its options. Both are the campaign's, unless the failure was
+    /// reproduced in another mode.
     pub world: &'a dyn World,
     pub options: &'a WorldOptions,
     pub targets: &'a Targets,
@@ -71,11 +71,11 @@ impl Examiner<'_> {
         Goal::showing(subject.signature.clone()).or_sibling(&self.context(&subject.run).accepted)
     }
 
-    /// The best plan so far for a finding.
+    /// The smallest plan known to show a finding, or else the plan of its example run.
     pub(super) fn plan_for(&self, subject: &Subject) -> Option<Plan> {
         let mut plan =
             subject.cause.plan.as_deref().cloned().or_else(|| self.spec.plan_of(&subject.run))?;
-        // The plan focuses on the failed test, because in a trial another test may fail before it.
+        // The plan focuses on the failed test, because in a rerun another test may fail first.
         if plan.target.is_test() {
             plan.load.focus = subject.failure.kind.flaw().map(str::to_owned);
         }
@@ -87,7 +87,7 @@ impl Examiner<'_> {
         results.remark(&run.workload, Diagnostic::Unfinished { step, seed: run.seed, error });
     }
 
-    /// Executes an experiment about a run. Reports if it is unfinished, and each failure that only a trial has.
+    /// Executes an experiment about a run. Reports if the experiment is unfinished, and each new failure that only its executions showed.
     pub(super) fn conclude<T: Send, F: Future<Output = T> + Send + 'static>(
         &self,
         step: Step,
@@ -141,7 +141,7 @@ impl Examiner<'_> {
         results.emit(&CampaignEvent::Measuring(Box::new(subject.run.clone())));
         let function = |lab| measure(lab, plan, original, subject.signature.clone());
         let measured = self.conclude(Step::Measurement, &subject.run, results, function);
-        // An interrupted measurement yields no rate: `--resume` measures again, and replaces only a regression that has none.
+        // An interrupted measurement yields no rate: `--resume` measures again, and replaces only a regression without a rate.
         Measurement { rate: if self.interrupt.is_set() { None } else { measured.rate }, ..measured }
     }
 }

@@ -1,4 +1,4 @@
-//! What a campaign does with its findings after the last run: needed faults, controls, shrinking and measurements.
+//! What a campaign does with its findings after the last run: it finds the needed faults, runs controls, shrinks, and measures rates.
 
 mod causes;
 mod elsewhere;

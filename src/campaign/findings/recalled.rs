@@ -16,7 +16,7 @@ pub struct Interrupted {
     pub is_minimal: bool,
 }
 
-/// Adds the finished causes, controls and counterexamples to the results, and returns the others.
+/// Adds the journal's finished causes, control runs and counterexamples to the results. Returns the findings that are unfinished.
 pub fn recall(journal: Journal, spec: &Spec, results: &mut Results) -> Vec<Interrupted> {
     let Journal { shrunk, causes, controls, remarks, ended, .. } = journal;
     let is_unfinished = |workload: &str, run: u64, of: Step| {
@@ -47,7 +47,7 @@ pub fn recall(journal: Journal, spec: &Spec, results: &mut Results) -> Vec<Inter
             interrupted.push(Interrupted { cause: cause.clone(), needs_shrinking, is_minimal });
         }
     }
-    // A campaign that has ended keeps its causes. New trials would test the present program, which may have been fixed since.
+    // A campaign that has ended keeps its causes. New reruns would test the present program, which may have been fixed since.
     for cause in &causes {
         let is_final = ended && !is_unfinished(&cause.workload, cause.seed, Step::Needs);
         if is_final || finished.contains(&cause.key()) {

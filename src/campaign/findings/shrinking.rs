@@ -1,4 +1,4 @@
-//! The end of a campaign: an example of each finding is shrunk, and saved beside its run with what verifies a fix.
+//! The end of a campaign: an example of each finding is shrunk, and saved beside its run with the data needed to verify a fix.
 
 use super::causes::MAX_FINDINGS;
 use super::elsewhere;
@@ -30,7 +30,7 @@ use std::io;
 use std::sync::Mutex;
 
 impl Examiner<'_> {
-    /// Shrinks one run of each finding. That may show that two findings are one, so the findings are listed again after each.
+    /// Shrinks one run of each finding. Shrinking may show that two findings are the same, so the list is rebuilt after each finding.
     pub fn shrink_findings(&self, results: &mut Results) {
         // One example is enough for a violation that is expected.
         let key = |finding: &Finding<'_>| match finding.state {
@@ -228,8 +228,8 @@ impl Examiner<'_> {
             shrunk.other_symptom =
                 (!subject.signature.matches(failure)).then(|| failure.title.headline.clone());
             subject.learn(failure, &accepted);
-            // The counterexample's report gets the finding's title only if it shows that violation, and it shows only the
-            // foremost.
+            // The counterexample's report shows only its main violation, so it gets the finding's title only if
+            // that violation is the finding's.
             let shown = foremost(&case.outcomes).map(|violation| violation.property);
             if shrunk.other_symptom.is_none() && failure.property() == shown {
                 title = Some(subject.cause.title.to_string());
@@ -264,7 +264,7 @@ impl Examiner<'_> {
     }
 }
 
-/// The name of a counterexample's folder, in that of its run.
+/// The name of a counterexample's folder, which is inside the folder of the original run.
 fn folder_name(subject: &Subject) -> String {
     if subject.run.failures.first() == Some(&subject.failure) {
         return SHRUNK.to_owned();

@@ -1,7 +1,7 @@
-//! What runs reached: how often each kind of fault hit a leader, and which marks nodes passed.
+//! What runs reached: how often each kind of fault hit a leader, and which marks (declared rare code paths) nodes passed.
 //!
-//! A kill that never hits a leader has not tested a change of leader. So each effective fault is
-//! counted by its kind and by the leader just before, as far as nodes report their roles.
+//! A kill that never hits a leader has not tested a change of leader. So each effective fault is counted by its kind and by the leader just
+//! before, as far as nodes report their roles.
 
 use crate::record::{Coverage, Marks, Service, Services, VictimRoles};
 use chaos::facts::Recorded;
@@ -22,7 +22,7 @@ pub fn marks(plans: &[&TargetPlan], targets: &Targets) -> BTreeMap<String, Marks
     plans.iter().filter_map(of).filter(|(_, marks)| !marks.is_empty()).collect()
 }
 
-/// The declared marks that a run reached. A node that is a process may print other names, which are ignored.
+/// The declared marks (rare code paths) that a run reached. A node that is a process may print other names, which are ignored.
 pub fn reached(execution: &Execution, known: Option<&Marks>) -> BTreeSet<String> {
     let is_known = |mark: &&String| known.is_some_and(|known| known.contains_key(*mark));
     execution.reached.iter().filter(is_known).cloned().collect()

@@ -77,7 +77,7 @@ impl RunFolders {
     }
 }
 
-/// Where a campaign stores a plan that no seed gives, if its run has no folder.
+/// The file for a plan that cannot be sampled again from a seed, if the plan's run has no folder.
 pub fn plan_file(workload: &str, id: u64) -> PathBuf {
     Path::new("plans").join(format!("{}-{id}.json", file_name(workload)))
 }

@@ -9,7 +9,7 @@ fn is_left_out(fault: &FaultRecord) -> bool {
     fault.detail.skipped == Some(Skipped::Unsupported)
 }
 
-/// The descriptions of the faults that this world cannot inject.
+/// The descriptions of the faults that the run's execution mode cannot inject.
 pub fn left_out(faults: &[FaultRecord]) -> BTreeSet<String> {
     let missed = faults.iter().filter(|fault| is_left_out(fault));
     missed.map(|fault| fault.what.clone()).collect()

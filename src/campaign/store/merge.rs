@@ -109,7 +109,7 @@ pub fn merge(args: &MergeOptions) -> Result<Finished, Failure> {
     Ok(Finished { end, unsaved })
 }
 
-/// The remarks of all shards. Those that say how far a workload's search got are summed into one.
+/// The remarks of all shards. Remarks about how far a workload's search got are summed into a single remark.
 fn united(remarks: impl Iterator<Item = Remark>) -> BTreeSet<Remark> {
     let mut all = Vec::<Remark>::new();
     for remark in remarks {
@@ -180,7 +180,7 @@ fn parts(args: &MergeOptions) -> Result<Vec<Part>, Failure> {
     Ok(parts)
 }
 
-/// Whether a shard belongs to the same campaign as the first: its workloads, seed, world and number of shards are equal.
+/// Whether a shard belongs to the same campaign as `first`: its workloads, seed, execution mode and number of shards are equal.
 fn same(first: &Part, journal: &Journal, saved: &SavedOptions) -> bool {
     let (one, other) = (&first.saved.options, &saved.options);
     let of = |options: &CampaignOptions| options.shard.map(Shard::of);

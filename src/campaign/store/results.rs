@@ -130,7 +130,7 @@ impl Results {
         self.end.remarks.insert(Remark { workload: workload.to_owned(), diagnostic });
     }
 
-    /// Keeps what passed before a verification was interrupted in its first run.
+    /// Keeps the partial result of a fix's verification that was interrupted during its first run.
     pub fn suspended(&mut self, verification: Verification) {
         self.end.runs.verification = Some(Verification { unfinished: true, ..verification });
     }
@@ -176,8 +176,7 @@ impl Results {
         }
         self.end.elapsed = self.began.elapsed().into();
         self.end.tester_cpu += cpu_time(UsageWho::RUSAGE_SELF).saturating_sub(self.earlier_cpu);
-        // The sum over runs misses guests, clients and the trials of shrinking. The CPU time of all child processes includes
-        // them.
+        // The sum over runs misses guest kernels, clients and shrinking. The CPU time of all child processes includes those.
         let children = cpu_time(UsageWho::RUSAGE_CHILDREN).saturating_sub(self.earlier_children);
         self.end.node_cpu = self.end.node_cpu.max(children);
         let end = self.end.clone();

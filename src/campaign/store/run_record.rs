@@ -27,7 +27,7 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
-/// Saves executions in the folder of a campaign. `world` has the options of the world that executed them.
+/// Saves executions in the folder of a campaign. `world` has the options of the backend that executed them.
 pub struct Store<'a> {
     pub spec: &'a Spec,
     pub world: &'a WorldOptions,
@@ -158,7 +158,7 @@ impl Store<'_> {
         report::folder::write(&path, &run).map_err(io::Error::from)
     }
 
-    /// The file for the plan of a run without a folder. None if the workload file and the seed give that plan again.
+    /// The file for the plan of a run without a folder. None if the plan can be sampled again from the workload file and the seed.
     fn plan_file(&self, plan: &Plan) -> Option<PathBuf> {
         let file = || {
             self.spec.start.out.join(super::folders::plan_file(&plan.id.workload, plan.run_id()))

@@ -1,4 +1,4 @@
-//! The trials of a run in its folder: `trials.jsonl` lists all, and `trials/` has those that failed in another way.
+//! Saves a run's trials (extra executions) in its folder: `trials.jsonl` lists all, and `trials/` has those that failed in another way.
 
 use super::run_record::Store;
 use crate::record::RunRecord;
@@ -16,13 +16,13 @@ const LIST: &str = "trials.jsonl";
 struct Line {
     #[serde(flatten)]
     trial: Logged,
-    /// The trial's own folder, relative to that of its run, if it was saved.
+    /// The folder of this extra execution, relative to the folder of its run. None if the execution was not saved.
     #[serde(skip_serializing_if = "Option::is_none")]
     folder: Option<PathBuf>,
 }
 
 impl Store<'_> {
-    /// Adds trials to a run that has a folder. Returns the records of those that got a folder of their own.
+    /// Logs extra executions in the folder of their run, if it has one. Returns the records of the executions that were saved in full.
     pub fn save_trials(
         &self,
         run: &RunRecord,

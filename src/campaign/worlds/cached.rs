@@ -1,4 +1,4 @@
-//! Keeps recent exact executions. The stages that examine a finding often start from the plan that the last one ended with.
+//! A cache of recent deterministic executions. Each stage that examines a finding often starts from the previous stage's last plan.
 
 use chaos::facts::Recorded;
 use chaos::plan::Plan;
@@ -6,17 +6,17 @@ use chaos_os::sync::lock;
 use std::collections::VecDeque;
 use std::sync::Mutex;
 
-/// About how many bytes the executions may take.
+/// The approximate memory limit of the cache, in bytes.
 const CAPACITY: usize = 32 << 20;
 const EVENT_BYTES: usize = 200;
 
-/// The oldest first.
+/// The cached plans with their executions, the oldest first.
 #[derive(Default)]
 pub struct Executions(Mutex<VecDeque<(Plan, Recorded)>>);
 
 impl Executions {
     pub fn add(&self, plan: &Plan, execution: &Recorded) {
-        // A timeout of the host need not occur again.
+        // An inconclusive execution is not cached, because its cause, such as a timeout on the host, need not occur again.
         if execution.trouble.is_some() || size(plan, execution) > CAPACITY {
             return;
         }
@@ -27,7 +27,7 @@ impl Executions {
         }
     }
 
-    /// The plan as the world completed it, with its execution.
+    /// Looks up a plan. Returns the cached plan, which includes the busy loops that its execution found, and that execution.
     pub(super) fn find(&self, plan: &Plan) -> Option<(Plan, Recorded)> {
         let wanted = essence(plan);
         let is_same = |known: &Plan| {
@@ -39,7 +39,7 @@ impl Executions {
     }
 }
 
-/// A run finds its busy loops by itself.
+/// The plan as a cache key: without its recorded busy loops, which each execution finds by itself.
 fn essence(plan: &Plan) -> Plan {
     let mut plan = plan.clone();
     if let Some(machine) = &mut plan.exact.machine {

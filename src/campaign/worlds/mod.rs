@@ -1,4 +1,4 @@
-//! Opens the world that the options name.
+//! Opens the world (the backend that executes plans) that the options select.
 
 pub mod cached;
 pub mod needs;
@@ -14,8 +14,8 @@ use overtime::RealTime;
 use std::path::PathBuf;
 
 impl WorldNeeds<'_> {
-    /// Opens the world, and creates the folder for results as soon as nothing speaks against it.
-    /// There must be no other thread, because this process may enter namespaces.
+    /// Opens the backend, and creates the folder for results once the backend's checks have passed. There must be no other thread, because
+    /// this process may enter namespaces.
     pub fn open<'t>(
         &self,
         targets: &'t Targets,

@@ -1,4 +1,4 @@
-//! What a command needs from a world, and the two deterministic worlds.
+//! What a command needs from a world (the backend that executes plans), and how the two deterministic backends are opened.
 
 use crate::campaign::config::options::{IsolationOption, WorldOptions};
 use crate::campaign::failure::Failure;
@@ -15,13 +15,13 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// What a command needs from a world.
+/// What a command needs from the backend that executes its plans.
 pub struct WorldNeeds<'a> {
     pub options: &'a WorldOptions,
     pub jobs: Option<NonZeroUsize>,
     pub run_timeout: Option<Duration>,
     pub systems: Vec<&'a TargetPlan>,
-    /// The sizes of clusters.
+    /// The numbers of nodes of the clusters that will run.
     #[cfg_attr(not(backend), expect(dead_code, reason = "only real clusters are set up by size"))]
     pub sizes: BTreeSet<u16>,
     #[cfg_attr(not(backend), expect(dead_code, reason = "only exact runs record it"))]
@@ -29,7 +29,7 @@ pub struct WorldNeeds<'a> {
 }
 
 impl WorldOptions {
-    /// A saved run is repeated in its own world, unless the options name one.
+    /// Selects the execution mode in which the run at `what` was saved, unless the options already select a mode.
     pub fn follow(&mut self, what: &Path) {
         let named = self.isolation != IsolationOption::Auto || self.data_dir.is_some();
         let known = read_world(what).filter(|_| !named && self.kind() == WorldKind::Processes);
@@ -39,7 +39,7 @@ impl WorldOptions {
 }
 
 impl WorldNeeds<'_> {
-    /// Opens the simulator or the world of exact runs, if the options name one.
+    /// Opens the simulator or the deterministic backend (`--exact`). None if the options select real processes.
     pub fn deterministic<'t>(
         &self,
         targets: &'t Targets,

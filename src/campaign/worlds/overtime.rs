@@ -1,9 +1,9 @@
 //! Decides in real time whether a run that has not recovered is worth minutes of waiting.
 //!
-//! The question is settled once for each kind of wait: a workload and a [`Stage`]. While the first such run waits, its
-//! plan is also executed in virtual time, if this machine has exact runs. Once either has waited in vain for the whole
-//! time, that plan is violated. Other plans of that kind stop waiting early, and are unknown: they may only be slow.
-//! No run is repeated or discarded, so a rare failure is never lost.
+//! The question is settled once for each kind of wait: a workload and a [`Stage`]. While the first such run waits,
+//! its plan is also executed in virtual time, if this machine supports `--exact`. Once either execution has waited
+//! in vain for the whole time, that plan has failed. Other plans of that kind stop waiting early, and are unknown:
+//! they may only be slow. No run is repeated or discarded, so a rare failure is never lost.
 
 use super::needs::WorldNeeds;
 use crate::campaign::config::options::WorldOptions;
@@ -28,24 +28,24 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, Weak};
 use std::thread::{self, Scope};
 
-/// How many schedules of a plan are tried in exact runs, until one is overdue in the same stage.
+/// How many schedules of a plan are tried in deterministic runs, to find one that is slow to recover in the same stage.
 const SCHEDULES: usize = 4;
 
-/// A world of real processes whose runs do not all wait for the whole overtime.
+/// Wraps the backend of real processes, and cuts short a run's wait for recovery once a similar run has waited in vain.
 pub struct RealTime<'t> {
     world: Box<dyn World>,
     targets: &'t Targets,
     kinds: Mutex<BTreeMap<(String, Stage), Kind>>,
 }
 
-/// What is known about a kind of wait.
+/// What is known about the waits for recovery of one workload in one stage, such as the final reads.
 #[derive(Default)]
 struct Kind {
-    /// The longest that ended with a recovery.
+    /// The longest wait that ended with a recovery.
     longest: Nanos,
-    /// The fingerprints of the plans that have waited for the whole time.
+    /// The fingerprints of the plans that waited for the whole time without recovering.
     hopeless: BTreeSet<String>,
-    /// The ids of the plans that were given to exact runs, and whether one is still there.
+    /// The ids of the plans that were also executed in virtual time. `is_trying` says whether such an execution is running.
     tried: BTreeSet<u64>,
     is_trying: bool,
 }
@@ -58,7 +58,8 @@ enum Decision {
 }
 
 impl Kind {
-    /// A system may be slow after one fault and dead after another. So each run gets twice the longest recovery.
+    /// Decides whether a run keeps waiting. A system may be slow after one fault and dead after another, so each run gets at least twice
+    /// the longest recovery seen.
     fn decide(&mut self, id: u64, waited: Nanos) -> Decision {
         if waited < self.longest * 2 {
             Decision::Wait
@@ -82,7 +83,7 @@ impl<'t> RealTime<'t> {
         change(lock(&self.kinds).entry((plan.id.workload.clone(), stage)).or_default())
     }
 
-    /// Takes note of how the last wait of an execution ended.
+    /// Records whether an execution's last wait for recovery succeeded, and how long the wait took.
     fn learn(&self, plan: &Plan, execution: &Recorded) {
         let Some(overtime) = plan.schedule.wait.overtime else { return };
         let Some((_, stage)) = Note::overdue(execution).last() else { return };
@@ -91,7 +92,7 @@ impl<'t> RealTime<'t> {
         }
         let waited =
             execution.phases.end.saturating_sub(execution.phases.healed.unwrap_or_default());
-        // A drill or a backlog can take that long and still succeed.
+        // Reads after killing nodes, or working off a backlog, can take the whole time and still succeed.
         let has_succeeded =
             || matches!(stage, Stage::Reads | Stage::Drain) && !misses_time_limit(plan, execution);
         let is_in_vain = waited >= overtime.limit && !has_succeeded();
@@ -101,7 +102,7 @@ impl<'t> RealTime<'t> {
         });
     }
 
-    /// Whether a run would be blamed although its plan never got the whole time.
+    /// Whether a run missed a time limit after its wait was cut short, and its plan is not known to fail with the whole wait.
     fn is_undecided(&self, plan: &Plan, execution: &Recorded) -> bool {
         if plan.has_deadline() || !was_shortened(execution) {
             return false;
@@ -112,7 +113,7 @@ impl<'t> RealTime<'t> {
         !Note::overdue(execution).any(is_settled) && misses_time_limit(plan, execution)
     }
 
-    /// Executes a plan in virtual time, as long as its run in real time lasts.
+    /// Executes a plan in virtual time, to learn sooner whether the cluster recovers. Stops when the real-time `run` ends.
     fn try_exact(&self, plan: &Plan, stage: Stage, run: &Weak<Plan>) {
         let options = WorldOptions { exact: true, ..WorldOptions::default() };
         let needs = WorldNeeds {

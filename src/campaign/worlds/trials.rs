@@ -1,4 +1,4 @@
-//! The world of trials. It can report their progress, and reuse known executions.
+//! Wraps the backend for trials (extra executions, as in shrinking), to report their progress and to reuse known executions.
 
 use super::cached::Executions;
 use crate::record::CampaignEvent;
@@ -23,7 +23,7 @@ impl<'a> TrialWorld<'a> {
         TrialWorld { world, show: Some(show), known: None }
     }
 
-    /// Executes no known plan again, except to verify that it is deterministic.
+    /// A wrapper that answers plans in `known` from that cache, and executes them again only to verify determinism.
     pub fn cached(world: &'a dyn World, known: &'a Executions) -> TrialWorld<'a> {
         TrialWorld { world, show: None, known: Some(known) }
     }

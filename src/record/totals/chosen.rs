@@ -33,7 +33,7 @@ impl<const MOST: usize> Group<MOST> {
     }
 }
 
-/// The runs with the lowest ranks; among equals, those that come first in the campaign.
+/// At most `MOST` runs: those with the lowest ranks and, among equal ranks, those that come first in the campaign.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Chosen<const MOST: usize>(BTreeMap<(u64, Place), Arc<RunRecord>>);
 
@@ -58,7 +58,7 @@ impl<const MOST: usize> Chosen<MOST> {
     }
 }
 
-/// A record that is copied at most once, however many lists keep it, and mostly not at all.
+/// A borrowed run record that is cloned only when a list keeps it, and then only once for all lists.
 pub(super) struct Shared<'a> {
     pub(super) run: &'a RunRecord,
     copy: OnceCell<Arc<RunRecord>>,

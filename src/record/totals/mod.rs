@@ -1,7 +1,7 @@
 //! What is kept of the runs of a campaign: their sums, and the few records that reports show.
 //!
-//! A campaign may have ten million runs, so the size is bounded. And machines finish runs in any order,
-//! so the result does not depend on it: what is kept is chosen by workload, seed and time alone.
+//! A campaign may have ten million runs, so the size is bounded. Machines finish runs in any order, so the records to keep are chosen by
+//! workload, seed and duration alone.
 
 mod chosen;
 mod part;
@@ -70,7 +70,7 @@ impl Runs {
 
     pub fn add(&mut self, run: &RunRecord) {
         let Some(position) = self.parts.iter().position(|part| part.name == run.workload) else {
-            // Only a file that was edited names another workload.
+            // A run can belong to an unknown workload only if the stored file was edited.
             return;
         };
         let place = (position, run.seed, self.tally.runs());
@@ -130,7 +130,7 @@ impl Runs {
         self.parts.iter().find(|part| part.name == workload)
     }
 
-    /// The result of a known failure, if it was repeated.
+    /// The record of a saved failure's rerun, if it has run. `position` is the index of its workload.
     pub fn repeated(&self, position: usize, seed: u64) -> Option<&RunRecord> {
         self.known.get(&(position, seed))?.as_deref()
     }
@@ -149,7 +149,7 @@ impl Runs {
         shown.into_values().collect()
     }
 
-    /// The failed runs by their first violation, the largest cluster first.
+    /// The failed runs, grouped by the kind of their first violation. The largest group comes first.
     pub fn clusters(&self) -> Vec<Cluster<'_>> {
         let mut by_kind: BTreeMap<&ViolationKind, Cluster<'_>> = BTreeMap::new();
         for (kind, group) in self.parts.iter().flat_map(|part| &part.failures) {
@@ -164,12 +164,12 @@ impl Runs {
         clusters
     }
 
-    /// For each kind of failure of each workload the first runs, by seed.
+    /// For each workload and kind of failure, the failed runs with the lowest seeds.
     pub fn failures(&self) -> impl Iterator<Item = impl Iterator<Item = &RunRecord>> {
         self.parts.iter().flat_map(|part| part.failures.values().map(|group| group.iter()))
     }
 
-    /// Unknown runs by reason: their number and the first of them.
+    /// For each reason why runs have an unknown verdict, the number of those runs and the first of them.
     pub fn undecided(&self) -> BTreeMap<&str, (u64, &RunRecord)> {
         let mut reasons: BTreeMap<&str, (u64, &RunRecord)> = BTreeMap::new();
         for (reason, group) in self.parts.iter().flat_map(|part| &part.reasons) {
@@ -184,12 +184,12 @@ impl Runs {
 #[derive(Clone, Debug)]
 pub struct Cluster<'a> {
     pub runs: u64,
-    /// The first of those runs by workload and seed, each with its violation.
+    /// The first failed runs of this kind, ordered by workload and seed, each with its violation.
     pub failures: Vec<(&'a RunRecord, &'a Violation)>,
 }
 
 impl<'a> Cluster<'a> {
-    /// The first run that was saved, or else the first.
+    /// The first run that has a saved folder, or else the first run.
     pub fn example(&self) -> (&'a RunRecord, &'a Violation) {
         let saved = self.failures.iter().find(|(run, _)| run.folder.is_some());
         *saved.unwrap_or(&self.failures[0])

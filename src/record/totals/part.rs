@@ -14,8 +14,7 @@ use chaos::finding::{Failure, Id};
 use chaos::search::{LIST, SWEEP};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A workload has at most this many kinds of failure, and as many reasons for unknown runs. Further
-/// ones are only counted.
+/// The maximum number of kinds of failure, and of reasons for unknown runs, that a workload keeps. Runs of further kinds are only counted.
 pub(super) const MOST_KINDS: usize = 1_000;
 const MOST_FEATURES: usize = 100_000;
 /// The maximum number of records that are kept for each kind of failure.
@@ -48,28 +47,28 @@ pub struct Part {
     pub reactions: Reactions,
     pub missed_reactions: Group<1>,
     pub services: Services,
-    /// The number of faults that were attempted before the drill.
+    /// The number of attempted faults, without those of the final drill (taking nodes down after recovery).
     pub attempted: u64,
-    /// Whether any run injected such a fault. `not_injected` has the runs whose faults all failed.
+    /// Whether any run injected a fault before its final drill. `not_injected` has the runs in which every injection failed.
     pub has_injected: bool,
     pub not_injected: Group<1>,
     /// The sums of [`RunRecord::injections`].
     pub injections: BTreeMap<String, Injections>,
     /// The times to recover, by the kind of fault and the services of its victims.
     pub recoveries: BTreeMap<(String, BTreeSet<String>), Times>,
-    /// The operations of all runs outside the sweep and the list of situations, which consist mostly of an outage.
+    /// The operations of ordinary runs. Runs that try listed fault situations are left out, because they consist mostly of an outage.
     pub ordinary_operations: OperationCounts,
-    /// The number of situations of the sweep that were tried.
+    /// How many situations were tried of the sweep, the first runs that try each fault, moment and load once.
     pub swept: u64,
     /// The id of the first run that reached each I/O point and assertion.
     pub features: BTreeMap<Feature, u64>,
-    /// How many runs reached each mark.
+    /// How many runs reached each mark (a rare code path that the target declares).
     pub reached: BTreeMap<String, u64>,
     /// Failed runs by the [kind](Violation::kind) of their first violation.
     pub(super) failures: BTreeMap<ViolationKind, Group<EACH_KIND>>,
-    /// Failed runs by each of their failures that is no consequence of another.
+    /// Failed runs, grouped by failure. A run is in one group for each of its failures that is not a consequence of another.
     pub suspicions: BTreeMap<Suspicion, Failures>,
-    /// By symptom, the properties that were violated as its consequences.
+    /// For each symptom, the properties that were violated as a consequence of that symptom.
     pub consequences: BTreeMap<String, BTreeSet<Property>>,
     /// Unknown runs by reason.
     pub(super) reasons: BTreeMap<String, Group<1>>,
@@ -95,7 +94,7 @@ impl Covered {
     }
 }
 
-/// The id of a failure before any trial: its symptom, and all faults that are suspected of causing it.
+/// The id of a failure before it is examined: its symptom, and all faults that are suspected of causing it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Suspicion {
     pub id: Id,
@@ -108,13 +107,13 @@ pub type Failures = Group<12>;
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Verdicts {
     pub runs: u64,
-    /// How much those runs checked, in the property's unit.
+    /// How much the runs checked in total, in the property's own unit, such as operations.
     pub checked: u64,
     /// The runs that reached a verdict although there was nothing to check.
     pub vacuous: u64,
     /// The runs in which an accepted failure of another property kept this property from being checked.
     pub masked: u64,
-    /// The runs that are neither vacuous nor masked.
+    /// The runs that really checked the property: those counted in neither `vacuous` nor `masked`.
     pub examined: u64,
     /// Violations by kind.
     pub violations: BTreeMap<ViolationKind, Group<1>>,
@@ -212,7 +211,7 @@ impl Part {
                 );
             }
         }
-        // A wide id may stand for several failures of one run.
+        // Several failures of one run may share a less specific id, and the run must count only once for that id.
         let mut counted = BTreeSet::new();
         for it in &shared.run.failures {
             if let Some(symptom) = &it.follows {
@@ -318,7 +317,7 @@ fn count<K: Ord, const MOST: usize>(
     run: &Shared<'_>,
 ) {
     if !groups.contains_key(&key) && groups.len() == MOST_KINDS {
-        // The run gets no group, but the tally still counts it.
+        // The limit of groups is reached, so the run gets no group. The tally still counts the run.
         return;
     }
     groups.entry(key).or_default().add(place, run);

@@ -18,7 +18,7 @@ pub struct Tally {
     /// The mean time that a run's cluster ran. `deviation` is its standard deviation.
     pub mean: Nanos,
     pub deviation: Nanos,
-    /// The sum of those times in microseconds. `squares` is the sum of their squares.
+    /// The sum of the runs' cluster times in microseconds. `squares` is the sum of their squares.
     #[serde(skip)]
     sum: u128,
     #[serde(skip)]
@@ -30,7 +30,7 @@ impl Tally {
         self.valid + self.invalid + self.unknown
     }
 
-    /// The worst result that is not accepted.
+    /// The worst result of all runs, ignoring failures that the workload accepts.
     pub fn status(&self) -> Status {
         match (self.invalid - self.accepted, self.unknown) {
             (0, 0) => Status::Valid,

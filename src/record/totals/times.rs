@@ -52,7 +52,7 @@ impl Times {
     }
 }
 
-/// The messages and latencies of all runs that know them.
+/// The message counts and latencies of all runs that measured them.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct TotalCosts {
     pub messages: u64,

@@ -19,21 +19,21 @@ impl Plan {
         }
     }
 
-    /// Those of a boot that plans with other seeds and clients share.
+    /// The client sessions for booting a cluster. Plans with other seeds and clients share that boot, so the clients are unknown.
     pub fn boot_sessions(&self, seed: u64) -> Sessions {
         Sessions { seed, clients: Clients::UNKNOWN, ..self.sessions() }
     }
 }
 
-/// Whether an operation may be [patient](super::PlannedOperation::patient) with these timeouts and checks.
+/// Whether an operation may be [patient](super::PlannedOperation::patient), which means waiting far beyond its timeout.
 pub fn allows_patience(timeouts: Timeouts, checks: &[Property]) -> bool {
     timeouts == Timeouts::DEFAULT
-        // Other checks may need all writes to be over soon after the faults.
+        // Only linearizability tolerates late writes: other checks may need all writes to complete soon after the faults.
         && checks.contains(&Property::LINEARIZABLE)
         && !checks.contains(&Property::AVAILABILITY)
 }
 
-/// A history with the numbers of sessions instead of clients, as it is saved.
+/// The history as it is saved: a client gets a new process number after each operation with an unknown outcome, as in Jepsen.
 pub fn by_session(plan: &Plan, history: &[Event]) -> Vec<Event> {
     let numbers = sessions(history, plan.client_numbers().count());
     history.iter().zip(numbers).map(|(event, process)| Event { process, ..event.clone() }).collect()

@@ -1,4 +1,4 @@
-//! The date at which an exact run starts.
+//! The date at which the clock of a deterministic run (`--exact`) starts.
 
 use chaos_node::{Nanos, Rng};
 use jiff::civil::{self, DateTime, Time, Weekday};
@@ -22,11 +22,11 @@ pub struct Date {
 }
 
 impl Date {
-    /// The start of plans that name none.
+    /// The start date of plans that do not specify a date.
     pub const UNNAMED: Date =
         Date { local: DateTime::constant(2026, 1, 1, 0, 0, 0, 0), offset: Offset::UTC };
 
-    /// Nothing special happens for hours after that.
+    /// The next 12:00 local time. A run that starts then is hours away from midnight and from daylight saving changes.
     #[must_use]
     pub fn next_noon(self) -> Date {
         let days = i32::from(self.local.time() > NOON).days();
@@ -37,8 +37,8 @@ impl Date {
         Nanos(self.offset.to_timestamp(self.local).map_or(0, |it| it.as_nanosecond() as u64))
     }
 
-    /// A time on a later day. Any four consecutive seeds have all four kinds. A cluster needs seconds to start, and
-    /// stays within a month because its certificates may expire.
+    /// Samples a start time on a later day: any time, a month's end, just after midnight or just before it, by `seed % 4`. A cluster needs
+    /// seconds to start, and its date stays within a month because its certificates may expire.
     #[must_use]
     pub(super) fn sample(self, seed: u64, is_test: bool) -> Date {
         let (mut rng, is_even) = (Rng::stream(seed, "date"), (seed / 4).is_multiple_of(2));
@@ -57,7 +57,7 @@ impl Date {
         Date { local: DateTime::from(day) + SignedDuration::from_millis(millis as i64), ..self }
     }
 
-    /// The dates that keep only a part of what distinguishes this one from `ordinary`, the simplest first.
+    /// Candidates for shrinking, the simplest first: dates that keep only a part of what distinguishes this date from `ordinary`.
     pub fn simplifications(self, ordinary: Date) -> Vec<Date> {
         let (day, time) = (self.local.date(), self.local.time());
         let (usual_day, usual_time) = (ordinary.local.date(), ordinary.local.time());

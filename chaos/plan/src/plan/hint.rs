@@ -7,7 +7,7 @@ use crate::plan::server::ServerPlan;
 use chaos_node::NodeId;
 use std::net::Ipv4Addr;
 
-/// Resolves what a [`Directory`] does, and guesses at other numbers, as in `node-2`.
+/// Resolves the leader's name in a redirect through a [`Directory`], and otherwise guesses from a number, as in `node-2`.
 #[derive(Debug)]
 pub struct LeaderHints {
     directory: Directory,
@@ -17,7 +17,7 @@ pub struct LeaderHints {
 }
 
 impl LeaderHints {
-    /// See [`Directory::new`].
+    /// The arguments are the same as for [`Directory::new`].
     pub fn new(plan: &ServerPlan, addresses: &[Ipv4Addr], port: u16) -> LeaderHints {
         LeaderHints {
             directory: Directory::new(plan, addresses, port),
@@ -26,12 +26,12 @@ impl LeaderHints {
         }
     }
 
-    /// `from` gave the hint.
+    /// The node that `hint` names. `from` is the node whose redirect contained the hint.
     pub fn resolve(&mut self, hint: &str, from: NodeId) -> Option<NodeId> {
         let hint = hint.trim_matches(|c: char| c.is_whitespace() || "\"'().,;".contains(c));
         match self.directory.find(hint) {
             None if !hint.contains(['.', ':']) => self.by_number(hint, from),
-            // On localhost only clients know these addresses.
+            // If the nodes run on localhost, the directory lacks their assigned addresses, which only clients use.
             None => {
                 let ip: Ipv4Addr = hint.split(':').next()?.parse().ok()?;
                 self.addresses.iter().position(|it| *it == ip).map(|index| NodeId(index as u16 + 1))
@@ -40,7 +40,8 @@ impl LeaderHints {
         }
     }
 
-    /// A node redirects neither to itself nor to a node that does not exist, so such a number corrects the base.
+    /// Finds a node by the number at the end of `name`. A node redirects neither to itself nor to a node that does not exist, so such a
+    /// result switches the guess between counting from 0 and from 1.
     fn by_number(&mut self, name: &str, from: NodeId) -> Option<NodeId> {
         let prefix = name.trim_end_matches(|c: char| c.is_ascii_digit());
         let number: u16 = name[prefix.len()..].parse().ok().filter(|_| prefix != "-")?;

@@ -12,7 +12,7 @@ use std::fmt;
 /// The parts of an operation that HTTP rules and headers can name, as in `${key}`.
 pub const PLACEHOLDERS: [&str; 7] = ["key", "value", "from", "to", "amount", "id", "request_id"];
 
-/// What carries the requests of rules.
+/// The transport over which clients send the requests that the workload's rules describe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Protocol {
     Http,
@@ -21,7 +21,7 @@ pub enum Protocol {
 }
 
 impl Protocol {
-    /// The key that has its rules.
+    /// The workload key under which the rules for this protocol are listed.
     pub fn key(self) -> &'static str {
         match self {
             Protocol::Http => "http",
@@ -99,7 +99,7 @@ impl<'de> Deserialize<'de> for Rule {
     }
 }
 
-/// Unlike an untagged enum, it reports which key is wrong.
+/// Deserializes a `Rule`. Unlike an untagged enum, this visitor reports which key is wrong.
 struct RuleVisitor;
 
 impl<'de> Visitor<'de> for RuleVisitor {
@@ -216,7 +216,7 @@ pub enum Condition {
 }
 
 impl Rule {
-    /// Its requests, in order.
+    /// The rule's requests, in order.
     pub fn steps(&self) -> &[Rule] {
         match self {
             Rule::Steps(steps) => steps,
@@ -233,7 +233,7 @@ impl Rule {
         }
     }
 
-    /// Those of the last request.
+    /// The details of the rule's last request, unless that request is a plain string.
     pub fn details(&self) -> Option<&DetailedRule> {
         match self {
             Rule::Request(_) => None,
@@ -249,12 +249,12 @@ impl Rule {
         self.details().map_or_else(|| Cow::Owned(plain()), Cow::Borrowed)
     }
 
-    /// Whether any of its requests has the placeholder of this name.
+    /// Whether any request of the rule contains `${placeholder}`.
     pub fn has(&self, placeholder: &str) -> bool {
         self.texts().flat_map(|text| names(text)).any(|name| name == placeholder)
     }
 
-    /// All that it sends, except for headers.
+    /// The templates of all requests and standard input that the rule sends, without headers.
     pub fn texts(&self) -> impl Iterator<Item = &String> {
         let texts = self.steps().iter().flat_map(|step| match step {
             Rule::Request(request) => [Some(request), None],
@@ -281,7 +281,7 @@ impl HttpRules {
         }
     }
 
-    /// The rules of its protocol, by operation.
+    /// The rules of the protocol in use (`http`, `tcp` or `command`), by operation name.
     pub fn operations(&self) -> &BTreeMap<String, Rule> {
         match self.protocol() {
             Protocol::Http => &self.http,
@@ -290,7 +290,7 @@ impl HttpRules {
         }
     }
 
-    /// Whether the workload does not state `missing`.
+    /// Whether `missing`, the responses that mean an absent key, still has its default of status 404.
     pub fn has_default_missing(&self) -> bool {
         self.missing == not_found()
     }
@@ -305,7 +305,7 @@ impl HttpRules {
         self.operations().values().flat_map(Rule::steps).filter_map(Rule::details)
     }
 
-    /// Whether a header has this one of the [`PLACEHOLDERS`].
+    /// Whether any header uses `placeholder`, which is one of the [`PLACEHOLDERS`].
     pub fn has_in_header(&self, placeholder: &str) -> bool {
         self.names_in_headers().any(|name| name == placeholder)
     }

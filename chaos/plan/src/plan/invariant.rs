@@ -21,7 +21,7 @@ pub struct Invariant {
 
 impl Invariant {
     /// # Errors
-    /// If it is incomplete, or if an earlier one has its name.
+    /// If the invariant is incomplete or malformed, or if an earlier invariant has the same name.
     pub fn validate<'a>(
         &self,
         mut earlier: impl Iterator<Item = &'a Invariant>,

@@ -28,7 +28,7 @@ impl Default for LoggedCrashes {
 }
 
 impl LoggedCrashes {
-    /// Whether a crash that is not allowed fails the run.
+    /// Whether a logged crash fails the run, unless a pattern in `allow` matches the crash.
     pub fn fail(&self) -> bool {
         *self != LoggedCrashes::Fail(false)
     }
@@ -36,7 +36,7 @@ impl LoggedCrashes {
     /// The compiled patterns of `allow`.
     ///
     /// # Errors
-    /// If one is not a regular expression.
+    /// If a pattern is not a valid regular expression.
     pub fn allowed(&self) -> Result<Vec<Regex>, String> {
         let LoggedCrashes::Except { allow } = self else { return Ok(Vec::new()) };
         let compile = |pattern: &String| {

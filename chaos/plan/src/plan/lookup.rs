@@ -1,15 +1,15 @@
-//! Looks up the rule of an operation, and what it takes from other rules.
+//! Looks up the request rule of an operation, and the ids and captured values that the rule needs from other rules.
 
 use super::http::{HttpRules, Rule};
 use chaos_node::behaviour::{ACQUIRE, Api, RENEW};
 
-/// The rule that makes the object of a key.
+/// The name of the rule that creates the server's object for a key.
 pub const CREATE: &str = "create";
 
-/// The placeholder for the cursor of a page.
+/// The placeholder for the cursor of a paginated list.
 pub const NEXT: &str = "next";
 
-/// Each [`Api::handle`]. That of a lock also renews it.
+/// Each [`Api::handle`]: an operation that returns a handle, and one that needs it. A lock's handle is also needed to renew the lock.
 pub fn handles() -> impl Iterator<Item = (&'static str, &'static str)> {
     Api::all().filter_map(|api| api.handle).chain([(ACQUIRE, RENEW)])
 }

@@ -1,6 +1,6 @@
-//! The machine of an exact run: its CPUs, its clock, and the events that its kernel injects.
+//! The virtual machine of a deterministic run (`--exact`): its CPUs, its clock, and the events that its kernel injects.
 //!
-//! The kernel samples single events from the plan's seed, and gives each an id. A shrunk plan lists those that it needs.
+//! The kernel samples single events from the plan's seed, and gives each an id. A shrunk plan lists the events that its failure needs.
 
 use super::{Boot, Date, Plan};
 use chaos_node::{Nanos, Rng};
@@ -12,7 +12,7 @@ const CPUS: u8 = 4;
 const SLOW_MICROS: [u64; 3] = [1000, 250, 60];
 const STALL_MILLIS: [u64; 4] = [30, 250, 120, 450];
 
-/// One way in which a machine differs from an ordinary one.
+/// A source of nondeterminism that a simulated machine can vary, such as CPU speed or thread preemption.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Dimension {
@@ -26,7 +26,7 @@ pub enum Dimension {
 }
 
 impl Dimension {
-    /// In the order in which shrinking removes them. A preemption explains a failure best.
+    /// All dimensions, in the order in which shrinking removes them. Preemption is last because it explains a failure best.
     pub const ALL: [Dimension; 7] = {
         use Dimension::{Clock, Directories, Ports, Preemption, Reads, Slow, Stalls};
         [Slow, Stalls, Clock, Directories, Reads, Ports, Preemption]
@@ -37,68 +37,68 @@ impl Dimension {
 #[serde(deny_unknown_fields)]
 pub struct Machine {
     pub cpus: u8,
-    /// When the test command starts, or the cluster boots.
+    /// The date and time at which the test command starts, or the cluster boots.
     pub start: Date,
-    /// The start on an ordinary machine.
+    /// The start date that applies if the clock is not varied. Shrinking moves `start` towards this date.
     pub ordinary_start: Date,
     /// The number of the strategy by which threads are preempted between instructions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub preemption: Option<u64>,
-    /// What each system call and page fault takes on a slow CPU.
+    /// The time that each system call and page fault takes, if the machine simulates a slow CPU.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub slow: Option<Nanos>,
-    /// The length of rare stalls.
+    /// How long a thread stops in a rare, long stall. None if there are no such stalls.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stall: Option<Nanos>,
-    /// Whether threads often stall briefly. They always do if the plan is not [preemptive](Plan::is_preemptive).
+    /// Whether threads often stall briefly. Threads always do so if the plan is not [preemptive](Plan::is_preemptive).
     #[serde(default, skip_serializing_if = "Not::not")]
     pub pauses: bool,
-    /// Whether directories are listed in another order.
+    /// Whether directory entries are listed in a randomized order.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub directories: bool,
-    /// Whether TCP data arrives in parts.
+    /// Whether TCP data arrives in fragments, so that reads are short.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub reads: bool,
-    /// Whether a released port is chosen again.
+    /// Whether the kernel reuses a port that was just released.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub ports: bool,
-    /// The ids of the only events that happen.
+    /// If set, the kernel injects only the sampled events (such as preemptions) with these ids. Shrinking reduces this list.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub events: Option<Vec<u32>>,
-    /// None until an execution has looked for them. Without preemption, until it has found one.
+    /// The busy loops that an execution found. None until an execution has looked for loops or, without preemption, has found a loop.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub loops: Option<Vec<BusyLoop>>,
-    /// Whether the failure needs each dimension that is left, though perhaps not each event.
+    /// Whether shrinking has shown that the failure needs each dimension that is still varied, though perhaps not each event.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub narrowed: bool,
-    /// Whether the failure needs all that is left.
+    /// Whether shrinking has shown that the failure needs every remaining dimension and event.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub minimal: bool,
-    /// The rules for the files of Python whose lines are recorded. That changes the schedule.
+    /// The rules that select the Python files whose line coverage is recorded. Recording changes the thread schedule.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub python_coverage: Vec<String>,
 }
 
-/// A loop without system calls, in which time must pass: see `backend/kernel/loops.c`.
+/// A loop without system calls, during which virtual time must advance: see `backend/kernel/loops.c`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct BusyLoop {
-    /// How often threads had left the kernel when it began.
+    /// How often threads had returned from the kernel to user space when the loop began.
     pub slice: u64,
     pub address: u64,
-    /// The lower bits of its stack pointer.
+    /// The lower bits of the looping thread's stack pointer.
     pub stack: u64,
-    /// The bytes at its address.
+    /// The machine code at `address`.
     pub code: u64,
-    /// How much may pass. 0 if it turned out to be a computation, which ends by itself.
+    /// How much virtual time may pass in the loop. 0 if the loop turned out to be a computation, which ends by itself.
     pub time: Nanos,
-    /// The seed of the boot during which it began. None if it began later.
+    /// The seed of the cluster's boot, if the loop began during that boot. None if the loop began later.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub boot: Option<u64>,
 }
 
 impl Machine {
-    /// The limits of `backend/kernel/chaos.h` and `cpus.c`.
+    /// This limit and the next two match those in `backend/kernel/chaos.h` and `cpus.c`.
     pub const MOST_EVENTS: usize = 65_536;
     pub const MOST_LOOPS: usize = 32;
     pub const MOST_CPUS: u8 = 64;
@@ -123,18 +123,18 @@ impl Machine {
         }
     }
 
-    /// The plan's own, or the one that plans had before they named any.
+    /// The plan's machine. A plan that specifies none gets one CPU, brief pauses and a fixed date.
     pub fn of(plan: &Plan) -> Machine {
         let unnamed =
             || Machine { cpus: 1, pauses: true, ..Machine::ordinary(plan, Date::UNNAMED) };
         plan.exact.machine.as_deref().cloned().unwrap_or_else(unnamed)
     }
 
-    /// Consecutive seeds go through cycles of different lengths, so that a short campaign has each dimension.
+    /// Samples a machine from the plan's seed. Dimensions recur with different periods, so that a few consecutive seeds cover all.
     pub fn varied(plan: &Plan, ordinary_start: Date) -> Machine {
         let (seed, is_test) = (plan.id.seed, plan.target.is_test());
         let mut rng = Rng::stream(seed, "machine");
-        // The properties of a cluster know the faults `slow` and `pause`, and would blame it for other delays.
+        // Threads are delayed only on request: a cluster's checks allow for the faults `slow` and `pause`, but not for other delays.
         let is_delayed = plan.is_preemptive();
         let every = |period: u64, sizes: &[u64]| {
             (is_delayed && seed.is_multiple_of(period))
@@ -198,17 +198,17 @@ impl Machine {
 }
 
 impl Plan {
-    /// Whether an exact run has several CPUs, and may preempt and delay threads.
+    /// Whether a deterministic run of this plan has several CPUs, and may preempt and delay threads.
     pub fn is_preemptive(&self) -> bool {
         self.exact.preemption || self.target.is_test()
     }
 
-    /// Whether an exact run takes any long computation for a busy loop. Other runs need more evidence.
+    /// Whether a deterministic run of this plan treats any long computation as a busy loop. Other plans need more evidence of a loop.
     pub fn has_loops(&self) -> bool {
         self.exact.machine.is_some() && self.is_preemptive()
     }
 
-    /// With the busy loops that an execution has found, so that a replay does not depend on the host's speed.
+    /// Stores in the plan the busy loops that an execution has found, so that a replay does not depend on the host's speed.
     #[must_use]
     pub fn with_loops(self, loops: Vec<BusyLoop>) -> Plan {
         let is_stored = self.has_loops() || (self.exact.machine.is_some() && !loops.is_empty());

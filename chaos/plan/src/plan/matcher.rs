@@ -7,13 +7,13 @@ use serde_json::Value as Json;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-/// A response matches if it has all the parts that are stated.
+/// A pattern for responses. A response matches if it meets all of the fields that are set.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(into = "Json")]
 pub struct Matcher {
     /// The HTTP status, or the exit code.
     pub status: Option<u16>,
-    /// A regular expression.
+    /// A regular expression for the response's body.
     pub body: Option<String>,
     /// JSON Pointers, each with its value or a list of the allowed ones.
     pub fields: BTreeMap<String, Json>,
@@ -24,7 +24,7 @@ impl Matcher {
         self.body.is_some() || !self.fields.is_empty()
     }
 
-    /// Whether it is `''`, which stands for an empty value.
+    /// Whether the matcher was written as `''`, which matches an empty value.
     pub fn is_empty_value(&self) -> bool {
         self.status.is_none() && self.fields.is_empty() && self.body.as_deref() == Some("")
     }
@@ -80,7 +80,7 @@ impl From<Matcher> for Json {
     }
 }
 
-/// Alternatives. A single one needs no list.
+/// A list of matchers, of which any may match. A workload may write a single matcher without a list.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Matchers(pub(super) Vec<Matcher>);
 

@@ -10,7 +10,7 @@ use std::net::Ipv4Addr;
 use std::slice;
 
 const PLACEHOLDERS: [&str; 7] = ["id", "number", "index", "name", "ip", "port", "peer_port"];
-/// The first choice for the port between nodes if the workload fixes others. It is below those that chaos assigns.
+/// The first candidate for the peer port if the workload fixes other ports. It is below the ports that chaos assigns.
 const FIXED_PEER_PORT: u16 = 9_901;
 
 /// The port of one node on localhost, or all of its ports. The first is for clients.
@@ -79,7 +79,7 @@ pub enum NodeNames {
 }
 
 impl NodeNames {
-    /// The number of nodes, if they are listed.
+    /// The number of nodes, if the names are a list and not a template.
     pub fn count(&self) -> Option<usize> {
         match self {
             NodeNames::Template(_) => None,
@@ -89,11 +89,11 @@ impl NodeNames {
     }
 }
 
-/// A node, as its program sees it.
+/// A node's identity and addresses, as the program under test sees them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Member {
     pub id: NodeId,
-    /// Within its role, from 1.
+    /// The node's number within its role, counted from 1.
     pub number: u16,
     pub name: String,
     pub ip: Ipv4Addr,
@@ -102,14 +102,14 @@ pub struct Member {
 }
 
 impl Member {
-    /// The address and the port are those that chaos has assigned to the node.
+    /// `ip` and `port` are what chaos has assigned to the node. The workload's `localhost` overrides both.
     pub fn new(plan: &ServerPlan, id: NodeId, ip: Ipv4Addr, port: u16) -> Member {
         let index = usize::from(id.0) - 1;
         let local = plan.localhost.get(index).map_or(&[][..], LocalPorts::all);
         let peer_port = match local {
             [port] | [_, port, ..] => *port,
             [] if plan.ports().next().is_none() => port + 1,
-            // It is the same on all nodes, even if their roles serve on different ports.
+            // The peer port is the same on all nodes, even if their roles serve on different ports.
             [] => (FIXED_PEER_PORT..u16::MAX)
                 .find(|port| plan.ports().all(|it| it != *port))
                 .unwrap_or(u16::MAX),
@@ -164,17 +164,17 @@ pub fn check_template(template: &str) -> Result<(), String> {
 #[derive(Clone, Debug)]
 pub struct Directory {
     members: Vec<Member>,
-    /// The names that nodes have by their roles.
+    /// The names that nodes get from their roles, such as `db` or `web-2`.
     roles: Vec<(String, NodeId)>,
     local_ports: Vec<(u16, NodeId)>,
-    /// The number by which the program knows n1. A wrong guess would make up leaders, so there is none.
+    /// The number by which the program knows n1: 0 or 1. None if unknown, because a wrong guess would report false leaders.
     first_number: Option<u16>,
-    /// Whether the program is given the names of chaos. Then `n2` is n2, however it counts.
+    /// Whether the program's command uses `CHAOS_ID` or `CHAOS_NAME`. The text `n2` then means n2, however the program counts.
     has_names: bool,
 }
 
 impl Directory {
-    /// The addresses, n1 first, and the port are those that chaos has assigned.
+    /// `addresses` (n1 first) and `port` are what chaos has assigned to the nodes.
     pub fn new(plan: &ServerPlan, addresses: &[Ipv4Addr], port: u16) -> Directory {
         let member = |(ip, id): (&Ipv4Addr, u16)| Member::new(plan, NodeId(id), *ip, port);
         let uses = |variable| plan.commands().any(|command| command.contains(variable));
@@ -211,7 +211,7 @@ impl Directory {
         let authority = text.split_once("://").map_or(text, |(_, rest)| rest).split('/').next()?;
         let (host, port) = authority.rsplit_once(':').unwrap_or((authority, authority));
         let owner = self.local_ports.iter().find(|(own, _)| port.parse() == Ok(*own));
-        // The first reading that fits wins.
+        // The possible interpretations of the text, in order of priority.
         let readings = [
             by(&|it| self.has_names && it.name == text),
             by(&|it| Some(it.number - 1) == index),

@@ -1,6 +1,6 @@
-//! Operations of the user's own: any name in `operations` that no client API has.
+//! User-defined operations: any name in `operations` that no client API has.
 //!
-//! chaos gives each a key and a new number, sends it once, and records its result. Only the user's `check` knows what it means.
+//! chaos gives each such operation a key and a new number, sends it once, and records the result. Only the user's `check` interprets it.
 
 use super::Plan;
 use super::lookup::CREATE;
@@ -11,7 +11,7 @@ use serde_json::Value as Json;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, PoisonError};
 
-/// The API of a workload that has only operations of its own.
+/// The API of a workload that has only user-defined operations.
 pub const NO_API: Profile = Profile {
     name: "none",
     operations: &[],
@@ -26,7 +26,7 @@ pub const NO_API: Profile = Profile {
 #[serde(default, deny_unknown_fields)]
 pub struct OwnOperations {
     pub names: BTreeSet<String>,
-    /// With [`NO_API`], the one that shows that the cluster serves, and that reads each key at the end.
+    /// With [`NO_API`], the user-defined operation that shows that the cluster serves, and that reads each key at the end.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub read: Option<String>,
 }
@@ -61,13 +61,13 @@ impl OwnOperations {
     }
 }
 
-/// Whether checks or rules give this name a meaning, whatever the API is.
+/// Whether an operation name has a built-in meaning in some API or rule, so that a user-defined operation cannot have it.
 pub fn is_reserved(f: &str) -> bool {
     let mut apis = APIS.iter().chain([&&KEY_VALUE_AND_WHO]);
     [CREATE, "list"].contains(&f) || apis.any(|api| api.operation(f).is_some())
 }
 
-/// Any JSON as a result. As in other histories, an object becomes a list of pairs, and a decimal becomes text.
+/// Converts JSON to an operation's result. As in other histories, an object becomes a list of pairs, and a decimal becomes text.
 pub fn result(json: &Json) -> Value {
     match json {
         Json::Null => Value::Nil,
@@ -87,12 +87,12 @@ pub fn result(json: &Json) -> Value {
 }
 
 impl Plan {
-    /// Whether it is an operation of the user's beside those of an API. It then counts neither as a read nor as a write.
+    /// Whether `f` is a user-defined operation that was added to a built-in API. Such an operation counts neither as a read nor as a write.
     pub fn is_outside_api(&self, f: &str) -> bool {
         self.target.is_own_operation(f) && !self.target.is_own_operation(&self.load.read)
     }
 
-    /// What built-in checks see of an execution.
+    /// The timeline that built-in checks see: the execution without the user-defined operations that were added to the API.
     pub fn api_timeline<'a>(&self, execution: &'a Execution) -> Timeline<'a> {
         let mut timeline = Timeline::of(execution);
         timeline.operations.retain(|operation| !self.is_outside_api(&operation.call.f));

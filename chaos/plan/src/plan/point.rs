@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::num::NonZeroU32;
 
-/// The kernel's limit for a name.
+/// The maximum length of a file name in an I/O point, in bytes. The guest kernel sets this limit.
 const LONGEST: usize = 42;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -19,7 +19,7 @@ pub enum Io {
     Truncate,
 }
 
-/// In the order of [`Io`], with their names in plans and in sentences.
+/// Each kind of I/O in the order of [`Io`], with its name in plans and its phrase in messages.
 const ALL: [(Io, &str, &str); 8] = [
     (Io::Create, "create", "the creation of"),
     (Io::Write, "write", "a write to"),
@@ -38,15 +38,15 @@ pub struct IoOperation {
     object: String,
 }
 
-/// Written as `sync:log>rename:log`, or with an occurrence as `sync:log>rename:log@17`.
+/// The moment between two I/O operations of a thread, written as `sync:log>rename:log`, or with an occurrence as `…@17`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(into = "String", try_from = "String")]
 pub struct IoPoint {
-    /// None for a thread's first operation.
+    /// The operation that precedes the point. None if `before` is the thread's first operation.
     pub after: Option<IoOperation>,
     pub before: IoOperation,
-    /// A fault skips the node's points of this class before this one, counted from 1 since the plan's start. With 0,
-    /// any point of the class matches.
+    /// Which of the node's points of this class triggers a fault, counted from 1 since the plan's start; earlier points are skipped. With
+    /// 0, any point of the class matches.
     pub occurrence: u32,
 }
 
@@ -79,12 +79,12 @@ impl TryFrom<String> for IoPoint {
 }
 
 impl IoPoint {
-    /// Whether neither of its operations is on a file.
+    /// Whether the point has only network sends around it, and no file operation.
     pub fn is_between_messages(&self) -> bool {
         self.after.iter().chain([&self.before]).all(|operation| operation.io == Io::Send)
     }
 
-    /// As the kernel writes it.
+    /// The point without its occurrence, in the guest kernel's notation: `sync:log>rename:log`.
     pub fn class(&self) -> String {
         let text = |it: &IoOperation| format!("{}:{}", ALL[it.io as usize].1, it.object);
         format!("{}>{}", self.after.as_ref().map_or_default(text), text(&self.before))

@@ -26,7 +26,7 @@ pub enum Claim {
 pub struct Refusals(BTreeMap<String, Claim>);
 
 impl Refusals {
-    /// Whether the workload lists none.
+    /// Whether the workload lists no refusals.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
@@ -34,7 +34,7 @@ impl Refusals {
     /// The compiled patterns.
     ///
     /// # Errors
-    /// If one is no regular expression, or makes a claim that the model cannot check.
+    /// If a pattern is not a regular expression, or has a claim that the model cannot check.
     pub fn patterns(&self, model: &str) -> Result<Vec<(Regex, Claim)>, String> {
         let compiled = |(pattern, &claim): (&String, &Claim)| match claim {
             Claim::Absent if read_of(model).is_none() => {
@@ -51,7 +51,7 @@ impl Refusals {
     }
 }
 
-/// The read of a model that returns nil for an absent key, and the reason that always claims that.
+/// The model's read operation that returns nil for an absent key, and the refusal reason that always means an absent key.
 pub fn read_of(model: &str) -> Option<(&'static str, &'static str)> {
     match model {
         "kv" => Some(("get", "no such key")),

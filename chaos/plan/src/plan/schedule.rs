@@ -1,4 +1,4 @@
-//! What happens to the cluster of a run: how it starts, its faults, and the drill or tour at its end.
+//! What happens to the cluster of a run: how it starts, its faults, and the final test of serving with some nodes missing.
 
 use super::script::ScriptStep;
 use super::{IoPoint, Plan, Wait};
@@ -22,20 +22,22 @@ pub struct Schedule {
     pub ignores_roles: bool,
     pub wait: Wait,
     pub ending: Ending,
-    /// What a drill does to its victims instead of killing them. This is not part of `ending`, because a script can start a drill too.
+    /// How a drill (taking nodes away to test that the rest serve) removes its victims. None means a kill. This is not part of `ending`,
+    /// because a script can start a drill too.
     pub silence: Option<Silence>,
 }
 
 /// How a cluster starts, before its first fault.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Start {
-    /// How long containers run without faults before their baseline is recorded, so that slow jobs can finish.
+    /// How long containers run without faults, so that slow jobs can finish, before chaos records which operations work.
     pub observe: Nanos,
     /// Whether chaos writes nothing during the boot, so that a fault can precede the first write.
     pub is_empty: bool,
-    /// Whether the nodes boot with the version that `upgrade` names, as in the control of a failed upgrade.
+    /// Whether the nodes boot with the version that `upgrade` names, to test whether that version fails even without an upgrade.
     pub is_upgraded: bool,
-    /// Whether the faults begin without waiting until the baseline's writes are older than `may_lose`. Another run does that wait.
+    /// Whether the faults begin at once, while the initial writes are still recent enough for `may_lose` to excuse their loss. Another run
+    /// of the campaign waits until those writes are older.
     pub stays_recent: bool,
 }
 
@@ -64,12 +66,12 @@ pub enum Ending {
 #[serde(deny_unknown_fields)]
 pub struct PlannedFault {
     pub at: Nanos,
-    /// The event that the fault awaits from the time `at` on.
+    /// The event that triggers the fault, at the time `at` or later.
     #[serde(default)]
     pub when: Moment,
     pub lasts: Nanos,
     pub fault: Fault,
-    /// The random seed that selects its victims.
+    /// The random seed that selects the fault's victims.
     pub draw: u64,
 }
 
@@ -96,7 +98,8 @@ pub enum Moment {
     Startup,
 }
 
-/// The ways in which a drill can take a node away other than by a plain kill: pause it, isolate it, or also remove its host name.
+/// The ways to take a node away for a drill (a test that the rest still serve) other than by a plain kill: pause the node, isolate it, or
+/// also remove its host name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Silence {

@@ -1,4 +1,4 @@
-//! The steps of a script, as a plan has them.
+//! The steps of a script, as they are stored in a plan.
 
 use super::{ClientPlan, IoPoint, Plan, PlannedOperation};
 use crate::faults::{Fault, NodeSpec, kill, links, partition};
@@ -16,19 +16,19 @@ pub const MOST_STEPS: usize = 20_000;
 /// The most operations that a script may submit.
 pub const MOST_SUBMITTED: usize = 20_000;
 
-/// The time that stands for one failover in a [scaled](ScriptStep::scaled) step.
+/// The unit of time in a [scaled](ScriptStep::scaled) step: this duration is replaced by the measured time of one failover.
 pub const FAILOVER: Nanos = Nanos::from_secs(1);
-/// After so many failovers without a leader, churn goes on without one.
+/// How many failover times a churn run (which deposes leader after leader) waits for a new leader before it continues anyway.
 pub const ELECTION_LIMIT: u64 = 6;
-/// A system without a leader seems to fail over at once.
+/// The lower bound of a measured failover time. A leaderless system would otherwise seem to fail over at once.
 const SHORTEST_FAILOVER: Nanos = Nanos::from_millis(100);
 
-/// For so long an [`Act::Send`] is repeated by default.
+/// How long an [`Act::Send`] is retried by default.
 pub const SEND_WITHIN: Nanos = Nanos::from_secs(10);
-/// The most operations of such steps that can be under way at once.
+/// The maximum number of clients for `send` steps, and so of their concurrent operations.
 const MOST_SENDERS: usize = 100;
 
-/// A request to a certain node, or one that nobody waits for, is not repeated by default.
+/// How long a `send` step retries by default. A request to a specific node, or one that the script does not await, is not retried.
 pub fn default_within(to: &Selection, waits: bool) -> Nanos {
     if waits && to.nodes.is_empty() { SEND_WITHIN } else { Nanos::ZERO }
 }
@@ -37,10 +37,10 @@ pub fn default_within(to: &Selection, waits: bool) -> Nanos {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ScriptStep {
-    /// Its line in the workload, or 0 if it is generated.
+    /// The step's line in the workload file, or 0 if chaos generated the step.
     pub line: u64,
     pub act: Act,
-    /// Whether its times count in units of [`FAILOVER`]. The run's first fault measures that: it lasts until another node leads.
+    /// Whether the step's times are in units of [`FAILOVER`]. The run's first fault measures a failover: it lasts until another node leads.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub scaled: bool,
 }
@@ -50,7 +50,7 @@ impl ScriptStep {
         ScriptStep { line, act, scaled: false }
     }
 
-    /// What it does in a run with this first fault.
+    /// The step's action, with any scaled times converted by the failover time that the run's `first` fault measured.
     pub fn resolve(&self, first: Option<&FaultRecord>) -> Act {
         let mut act = self.act.clone();
         let (true, Some(failover)) = (self.scaled, first.and_then(measured_failover)) else {
@@ -59,7 +59,7 @@ impl ScriptStep {
         let scale = |time: &mut Nanos| {
             time.0 = time.0.saturating_mul(failover.as_millis()) / FAILOVER.as_millis();
         };
-        // Reports print the delays of faults.
+        // Delays of faults are rounded to milliseconds, because reports print them.
         let scale_to_millis = |time: &mut Nanos| {
             scale(time);
             *time = Nanos::from_millis(time.as_millis());
@@ -151,7 +151,7 @@ pub enum Act {
     Log {
         most: u64,
     },
-    /// Without `on`, the fault has its own victims. Without `lasts`, it stays until a step ends it.
+    /// Injects a fault. Without `on`, the fault selects its own victims. Without `lasts`, it stays until a step ends it.
     Inject {
         fault: Fault,
         draw: u64,
@@ -162,34 +162,36 @@ pub enum Act {
     End {
         name: String,
     },
-    /// Unless it is `optional`, the script fails if the time runs out.
+    /// Waits for a condition. The script fails if `within` passes first, unless the step is `optional`.
     Await {
         condition: Condition,
         of: Selection,
         within: Nanos,
         optional: bool,
     },
-    /// An idle client sends one operation. For the time `within` it repeats a read that fails, or a write that
-    /// certainly had no effect.
+    /// An idle client sends one operation. For the time `within`, the client retries a failed read, or a write
+    /// that certainly had no effect.
     Send {
         operation: PlannedOperation,
         to: Selection,
         within: Nanos,
         waits: bool,
     },
-    /// Marks the beginning of an episode, which ends all of its faults. Workloads have neither this step nor the next two.
+    /// Begins an episode: a part of a run that tries one fault situation and heals it. Only generated scripts have
+    /// this step and the next two.
     #[serde(rename = "pattern")]
     Episode {
         name: String,
     },
-    /// Replaces the operations that the plan's clients have yet to start. The time of each counts from the start of
-    /// the one before. With `retry`, reads are repeated until they succeed.
+    /// Replaces the operations that the plan's clients have yet to start. Each operation's time counts from the start of the previous
+    /// operation. With `retry`, reads are repeated until they succeed.
     Load {
         operations: Vec<PlannedOperation>,
         to: Selection,
         retry: bool,
     },
-    /// Makes these nodes the victims of the drill. The steps before it have shown that the cluster serves without them.
+    /// Makes these nodes the victims of the drill, the final test with nodes down. Earlier steps showed that the
+    /// cluster serves without them.
     Drill {
         victims: Vec<NodeSpec>,
     },
@@ -200,18 +202,18 @@ pub enum Act {
     },
 }
 
-/// What a step awaits of some nodes. Only operations count that began during the step.
+/// What an `await` step waits for at the selected nodes. Only operations that began during the step count.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Condition {
-    /// One of them reports that it leads. If the last leader is not known, it acknowledges a write instead.
+    /// A selected node reports that it leads. If the last leader is not known, an acknowledged write counts instead.
     Leader,
-    /// So many operations succeed at them.
+    /// This number of operations succeed at the selected nodes.
     Operations(u32),
     Writes(u32),
-    /// Each of them runs, and listens on a TCP port.
+    /// Each selected node runs, and listens on a TCP port.
     Listening,
-    /// Each of them responds, if only with an error, unless it never has.
+    /// Each selected node responds, if only with an error. Nodes that have never responded are exempt.
     Responding,
     /// The operations of the last [`Act::Load`] are over.
     Idle,
@@ -219,7 +221,7 @@ pub enum Condition {
     Healed,
 }
 
-/// Some nodes, or all if it names none, without others.
+/// A set of nodes: those in `nodes` (all if it is empty), except those in `not`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Selection {
@@ -236,7 +238,7 @@ pub fn except<T: ToString>(names: &[T]) -> Selection {
 }
 
 impl Plan {
-    /// Adds the clients for its [`Act::Send`] steps: one for those that wait, and one for each other.
+    /// Adds the clients for the script's [`Act::Send`] steps: one shared by all steps that await their response, and one per other step.
     pub fn add_senders(&mut self) {
         let count = |wanted: bool| {
             let is_such =
@@ -248,7 +250,7 @@ impl Plan {
         self.load.clients.extend(vec![ClientPlan { operations: Vec::new() }; senders]);
     }
 
-    /// The faults that have a time, and those of [`Act::Inject`].
+    /// All faults of the plan: those scheduled at fixed times, and those of [`Act::Inject`] steps.
     pub fn all_faults(&self) -> impl Iterator<Item = &Fault> {
         let injected = self.script().iter().filter_map(|step| match &step.act {
             Act::Inject { fault, .. } => Some(fault),
@@ -257,7 +259,7 @@ impl Plan {
         self.faults().iter().map(|planned| &planned.fault).chain(injected)
     }
 
-    /// The operations of its clients: those that have a time, and those of its steps.
+    /// All client operations of the plan: those scheduled at fixed times, and those of script steps.
     pub fn operations(&self) -> impl Iterator<Item = &PlannedOperation> {
         let loads = self.script().iter().flat_map(|step| step.act.operations());
         self.load.clients.iter().flat_map(|client| &client.operations).chain(loads)
@@ -265,7 +267,7 @@ impl Plan {
 }
 
 impl Act {
-    /// Its key in a workload, such as `no-commit`.
+    /// The step's key in a workload, such as `no-commit`.
     pub fn keyword(&self) -> String {
         match serde_json::to_value(self) {
             Ok(serde_json::Value::Object(tagged)) => tagged.keys().cloned().collect(),
@@ -274,7 +276,7 @@ impl Act {
         }
     }
 
-    /// The kind of fault that it injects, if any.
+    /// The kind of fault that the step injects, if any.
     pub fn fault_kind(&self) -> Option<&'static str> {
         match self {
             Act::Cut { .. } | Act::Split { .. } => Some(partition::KIND.name),
@@ -285,7 +287,7 @@ impl Act {
         }
     }
 
-    /// For how long it watches the reports of nodes, if it does.
+    /// How long the step watches what nodes report. None for steps that watch nothing.
     #[inline]
     pub fn time_limit(&self) -> Option<Nanos> {
         match *self {
@@ -314,7 +316,7 @@ impl Act {
         Act::Send { operation, to, within, waits }
     }
 
-    /// The operations that it gives to the clients of its plan.
+    /// The operations that the step gives to the plan's clients.
     pub fn operations(&self) -> &[PlannedOperation] {
         match self {
             Act::Load { operations, .. } => operations,
@@ -334,13 +336,13 @@ impl Act {
         }
     }
 
-    /// All nodes that it mentions.
+    /// All node references in the step, including the excluded nodes of a selection.
     pub fn references(&self) -> impl Iterator<Item = &NodeRef> {
         let selected = self.selection().into_iter().flat_map(|it| it.nodes.iter().chain(&it.not));
         self.nodes().iter().chain(selected)
     }
 
-    /// The nodes that it refers to, unless it has a selection.
+    /// The nodes that the step lists directly. Empty for a step that has a `Selection`.
     pub fn nodes(&self) -> &[NodeRef] {
         match self {
             Act::AwaitLeader { not: nodes, .. }
@@ -355,7 +357,7 @@ impl Act {
         }
     }
 
-    /// The name that it gives to nodes.
+    /// The name that the step gives to its nodes, by which later steps can refer to them.
     pub fn name(&self) -> Option<&str> {
         match self {
             Act::AwaitLeader { name, .. }

@@ -18,7 +18,7 @@ use std::fmt;
 use std::iter::repeat_n;
 use std::net::Ipv4Addr;
 
-/// The name of such a target in plans and reports.
+/// The target name that plans and reports use for a user's own server.
 pub const NAME: &str = "server";
 
 /// What chaos sets `PYTHONUNBUFFERED` to. Python reads it as 1, and `line_buffering.c` distinguishes it from a user's value.
@@ -29,22 +29,22 @@ pub const PYTHON_UNBUFFERED: &str = "01";
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ServerPlan {
-    /// The command that starts a node. Only the command line may add it later.
+    /// The command that starts a node. If the workload omits it, only the command line can supply it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub run: Option<String>,
     /// The image in which nodes run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub image: Option<String>,
-    /// The directory with the Dockerfile of that image.
+    /// The directory with the Dockerfile from which the nodes' image is built.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub build: Option<String>,
     /// The Compose project whose services are the roles.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub compose: Option<ComposePlan>,
-    /// The digest of the manifest that pins the images, files and settings of its containers.
+    /// The digest of the manifest that pins the images, files and settings of the server's containers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pinned: Option<String>,
-    /// How clients talk to it.
+    /// How clients talk to the server.
     #[serde(default, skip_serializing_if = "ClientRules::is_none")]
     pub client: ClientRules,
     /// The name of the client API.
@@ -74,15 +74,15 @@ pub struct ServerPlan {
     /// The ports of each node, if the cluster was written for one machine.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub localhost: Vec<LocalPorts>,
-    /// Matches the log line of a node that serves.
+    /// A regular expression for the log line which shows that a node is ready to serve.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ready: Option<String>,
     /// The port for clients, if the server does not take it from `CHAOS_PORT`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub port: Option<u16>,
-    /// How long a cluster may take until it serves.
+    /// The timeout for a starting cluster to begin serving.
     pub patience: Nanos,
-    /// Who its nodes believe to be.
+    /// The user that the node processes see themselves running as.
     #[serde(default, skip_serializing_if = "User::is_own")]
     pub user: User,
     /// The new version for the fault `upgrade`: a command, or for a container an image or a directory such as `./next`.
@@ -94,13 +94,13 @@ pub struct ServerPlan {
     /// Variables of the environment that nodes and client programs get.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub env: Vec<String>,
-    /// Regular expressions for log lines, each with the promise that such a line gives.
+    /// Regular expressions for log lines, each with the promise that a node makes by printing such a line.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub promises: BTreeMap<String, String>,
     /// The kinds of nodes, if they differ. The first role has the first nodes, and clients talk to it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub roles: Vec<RolePlan>,
-    /// The one command of a target without a cluster.
+    /// The test command, if the target is a single command (`chaos test`) and not a cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub test: Option<TestPlan>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -109,7 +109,7 @@ pub struct ServerPlan {
     pub setup: Vec<SetupStep>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tests: Option<Suite>,
-    /// The memory of an exact run and the size of each disk, in bytes.
+    /// The memory of a deterministic run's virtual machine, in bytes. `disk` is the size of each disk, in bytes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub memory: Option<u64>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -144,12 +144,12 @@ impl StatusRequest {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ComposePlan {
-    /// Later ones override earlier ones.
+    /// The Compose files. Later files override earlier ones.
     pub files: Vec<String>,
     /// A further file, which the fault `upgrade` applies to one container after the other.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub upgrade: Option<String>,
-    /// Pairs of services that the fault replaces. The second depends on the first, and so follows it.
+    /// Pairs of services that `upgrade` replaces. The second service depends on the first, and so is upgraded after it.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub upgrade_order: BTreeSet<(String, String)>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -160,12 +160,12 @@ pub struct ComposePlan {
     /// The services that clients talk to. They are the first roles.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub serving: Vec<String>,
-    /// Only if a command on the host needs them.
+    /// The ports that are forwarded to `localhost`. Empty unless a command on the host needs them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub published: Vec<PublishedPort>,
 }
 
-/// A TCP port of `localhost` that leads to a service.
+/// A TCP port of `localhost` that is forwarded to a service.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct PublishedPort {
@@ -236,7 +236,7 @@ impl ServerPlan {
             && self.host_commands().next().is_none()
     }
 
-    /// Its suite and the commands of its setup, unless they run in containers.
+    /// The commands of the test suite and of `setup` that run on the host, and not in a container.
     fn host_commands(&self) -> impl Iterator<Item = &String> {
         let steps = self.setup.iter().filter_map(SetupStep::details);
         let steps = steps.filter_map(|step| Some((step.run.as_ref()?, step.node.as_deref())));
@@ -254,21 +254,21 @@ impl ServerPlan {
         (1..=self.nodes().unwrap_or(1)).map(NodeId).find(is_it)
     }
 
-    /// The command of its suite.
+    /// The command of the project's test suite (the key `tests`), if there is one.
     pub fn suite(&self) -> Option<TestCommand> {
         let suite = self.tests.as_ref()?;
         let node = suite.node().and_then(|name| self.node_named(name));
         Some(TestCommand::shell("tests", CommandKind::Suite, node, suite.run()))
     }
 
-    /// The names of the values that its setup and its rules capture.
+    /// The names of the values that setup steps and request rules capture from responses.
     pub fn captured(&self) -> impl Iterator<Item = &str> {
         let of_setup = self.setup.iter().filter_map(SetupStep::details).map(|step| &step.capture);
         let of_rules = self.http().into_iter().flat_map(HttpRules::details).map(|it| &it.capture);
         of_setup.chain(of_rules).flat_map(BTreeMap::keys).map(String::as_str)
     }
 
-    /// The directory of the host that has its test templates.
+    /// The host directory with the test templates (test commands in the convention of Antithesis), if they are not in the images.
     pub fn template_directory(&self) -> Option<&String> {
         match &self.templates {
             Some(Templates::Directory(directory)) => Some(directory),
@@ -276,7 +276,7 @@ impl ServerPlan {
         }
     }
 
-    /// How many nodes clients talk to, from n1 on, if roles decide it.
+    /// How many nodes clients talk to, counted from n1. None if the server has no roles.
     pub fn serving(&self) -> Option<u16> {
         let roles = self.compose.as_ref().map_or(1, |compose| compose.serving.len().max(1));
         self.roles.iter().take(roles).map(|role| role.nodes).reduce(u16::saturating_add)
@@ -297,7 +297,7 @@ impl ServerPlan {
         self.role_name(node).filter(|_| self.compose.is_some())
     }
 
-    /// The same for any role.
+    /// The name that a node gets from its role: `db`, or `web-2` if the role has several nodes.
     pub(super) fn role_name(&self, node: NodeId) -> Option<String> {
         let role = self.role_of(node)?;
         Some(match role.nodes {
@@ -306,7 +306,7 @@ impl ServerPlan {
         })
     }
 
-    /// The number of nodes, if roles decide it.
+    /// The total number of nodes of all roles. None if the server has no roles.
     pub fn nodes(&self) -> Option<u16> {
         self.roles.iter().map(|role| role.nodes).reduce(u16::saturating_add)
     }
@@ -352,13 +352,13 @@ impl ServerPlan {
         self.follows.is_some() || self.status.as_ref().is_some_and(|it| it.follows.is_some())
     }
 
-    /// Whether its election is what is tested, because it has neither clients nor tests.
+    /// Whether the workload tests only leader election, because it reports leaders and has neither clients nor tests.
     pub fn is_election(&self) -> bool {
         let has_load = !self.client.is_none()
             || self.test.is_some()
             || self.tests.is_some()
             || self.templates.is_some();
-        // Containers are checked for their health, and may have `leader` only to aim faults.
+        // Containers get health checks instead, and may have the key `leader` only to aim faults at the leader.
         !has_load && self.reports_leaders() && (self.reports_step_downs() || !self.has_containers())
     }
 
@@ -367,12 +367,12 @@ impl ServerPlan {
         self.roles.iter().filter_map(|role| role.port).chain(self.port)
     }
 
-    /// The host names of a node: its own, and those of its role and of `names` if resolvers accept them.
+    /// The host names of a node: its id, and its role's name and its entry in `names` if those are valid host names.
     pub fn host_names(&self, node: NodeId) -> impl Iterator<Item = String> {
         let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_.".contains(c);
         let role = self.role_of(node).map(|role| role.name.clone());
         let role = role.filter(|name| !name.is_empty() && name.chars().all(is_plain));
-        // A resolver takes a number for an address, and `n1` is already the name of a node.
+        // A resolver would parse a number as an address, and a name like `n1` already belongs to a node.
         let is_host = |name: &String| {
             name.starts_with(|c: char| c.is_ascii_alphabetic())
                 && name.chars().all(is_plain)
@@ -380,7 +380,7 @@ impl ServerPlan {
                 && role.as_ref() != Some(name)
         };
         let name = |node| Member::new(self, node, Ipv4Addr::LOCALHOST, 0).name;
-        // A template gives the same names again in each role.
+        // A name template yields the same names in each role, so only the first node with a name gets it.
         let is_first = |own: &String| (1..node.0).all(|earlier| name(NodeId(earlier)) != *own);
         let own = Some(name(node)).filter(|it| is_host(it) && is_first(it));
         role.into_iter().chain(own).chain([node.to_string()])
@@ -408,7 +408,7 @@ impl ServerPlan {
         pairs
     }
 
-    /// Whether a fault of this name may strike a node.
+    /// Whether a fault of this name may be injected into a node.
     pub fn exposes(&self, node: NodeId, fault: &str) -> bool {
         let allowed = self.role_of(node).and_then(|role| role.faults.as_ref());
         allowed.is_none_or(|all| all.iter().any(|name| name == fault))
@@ -436,7 +436,7 @@ impl ServerPlan {
             .chain(tests)
     }
 
-    /// The variables of the environment that it needs.
+    /// The environment variables that the workload needs: those in `env`, and those that headers and setup steps refer to.
     pub fn variables(&self) -> impl Iterator<Item = &str> {
         let of_rules = self.http().into_iter().flat_map(HttpRules::names_in_headers);
         let of_setup = self.setup.iter().flat_map(SetupStep::texts).flat_map(|text| names(text));
@@ -452,8 +452,7 @@ impl ServerPlan {
         }
     }
 
-    /// Whether all keys would be the same object, because no rule names one. Transactions name their keys
-    /// in their value.
+    /// Whether all keys would address the same object, because no request rule uses `${key}`. Transactions name their keys in their value.
     pub fn has_one_key(&self) -> bool {
         let names_key =
             |(f, rule): (&String, &Rule)| f == "create" || is_transaction(f) || rule.has("key");
@@ -484,7 +483,7 @@ impl User {
     }
 }
 
-/// A mistake in the description of a server.
+/// An error in a workload's description of a server.
 #[derive(Debug)]
 pub struct Mistake {
     /// The key of the workload that is wrong.
@@ -501,11 +500,11 @@ pub enum ClientRules {
     None,
     /// This command starts a client, which gets requests as lines of JSON.
     Program(String),
-    /// By requests that these rules make.
+    /// Clients send the HTTP requests, TCP lines or commands that these rules describe.
     Http(Box<HttpRules>),
-    /// By the protocol of Redis.
+    /// Clients speak the Redis protocol.
     Redis,
-    /// By Maelstrom's protocol, which the nodes speak, too.
+    /// Clients speak Maelstrom's protocol, as the nodes do among themselves.
     Maelstrom,
 }
 
@@ -536,7 +535,7 @@ impl<'de> Deserialize<'de> for ClientRules {
     }
 }
 
-/// Accepts all forms. An untagged enum would too, but loses the places of mistakes.
+/// Deserializes all forms of `ClientRules`. An untagged enum would too, but its errors do not say which key is wrong.
 struct RulesVisitor;
 
 impl<'de> Visitor<'de> for RulesVisitor {

@@ -61,7 +61,7 @@ impl SetupStep {
         if let SetupStep::Detailed(step) = self { Some(step) } else { None }
     }
 
-    /// Its request and its headers, which may have placeholders.
+    /// The step's request and headers, which may contain placeholders.
     pub fn texts(&self) -> Vec<&String> {
         match self {
             SetupStep::Request(request) => vec![request],
@@ -71,7 +71,7 @@ impl SetupStep {
 }
 
 impl DetailedStep {
-    /// As a rule. That of a command has an empty request.
+    /// Converts the setup step to a request rule. For a step that runs a command, the rule's request is empty.
     pub fn rule(&self) -> DetailedRule {
         DetailedRule {
             request: self.request.clone().unwrap_or_default(),

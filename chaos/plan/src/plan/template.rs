@@ -8,7 +8,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// How long a command may take by default: a minute more than `go test` allows, which prints its goroutines then.
+/// The default timeout of a command: a minute more than that of `go test`, so that Go can time out first and print its goroutines.
 #[doc(hidden)]
 pub const COMMAND_TIMEOUT: Nanos = Nanos::from_secs(11 * 60);
 
@@ -36,7 +36,7 @@ pub struct TestPlan {
     pub build_variables: Option<BTreeMap<String, String>>,
 }
 
-/// If a test command has this variable, it only needs to run the test of that name.
+/// The environment variable that tells a test command the only test that it needs to run.
 #[doc(hidden)]
 pub const ONLY_TEST: &str = "CHAOS_ONLY_TEST";
 
@@ -91,15 +91,15 @@ pub enum Templates {
     Directory(String),
 }
 
-/// The commands of one run.
+/// The test commands of one run, in the convention of Antithesis's test templates.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Template {
     pub name: String,
-    /// At most one is `eventually` or `finally`. Only the first of the kind `first` runs: its copies name further
+    /// At most one command is `eventually` or `finally`. Of several `first` commands only the earliest runs: the others mark their nodes as
     /// [main drivers](Template::is_main_driver).
     pub commands: Vec<TestCommand>,
-    /// More variables for all of them.
+    /// Additional environment variables for all commands.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub env: BTreeMap<String, String>,
 }
@@ -109,7 +109,7 @@ pub struct Template {
 pub struct TestCommand {
     pub name: String,
     pub kind: CommandKind,
-    /// The node in which it runs. Without one it runs beside the clients.
+    /// The node in which the command runs. With None, the command runs where the clients do.
     pub node: Option<NodeId>,
     pub argv: Vec<String>,
 }
@@ -126,7 +126,7 @@ pub enum CommandKind {
     Finally,
     /// A [`Suite`], which runs before, during and after the faults.
     Suite,
-    /// A step of `setup`. No template has one.
+    /// A step of the workload's `setup`. This kind never occurs in a template.
     Setup,
 }
 
@@ -140,7 +140,7 @@ impl TestCommand {
         }
     }
 
-    /// What its lines begin with in a log that also has other output.
+    /// The prefix of this command's output lines in a log that also has other output.
     pub fn log_prefix(&self) -> String {
         format!("[{}] ", self.name)
     }
@@ -172,8 +172,8 @@ impl Template {
         self.commands.iter().find(|command| command.kind == kind)
     }
 
-    /// Whether the main process of a container is the test, which `first_` only lets begin. A
-    /// template with a last command is a test by itself, so its servers and declared workers stay what they are.
+    /// Whether the main process of a container is itself the test, which a `first_` command only triggers. A template with a final command
+    /// is a complete test, so its servers and declared workers do not count as drivers.
     pub fn is_main_driver(&self, node: NodeId, is_service: bool) -> bool {
         let is_its_first = |command: &TestCommand| {
             command.kind == CommandKind::First && command.node == Some(node)
@@ -193,7 +193,7 @@ impl Template {
         kinds.into_iter().any(|kind| self.of_kind(kind).is_some())
     }
 
-    /// Whether drivers are killed when the faults end. A singleton is the whole test, so it may finish.
+    /// Whether running driver commands are killed when the faults end. A singleton driver is the whole test, so it may finish.
     pub fn interrupts_drivers(&self) -> bool {
         self.of_kind(CommandKind::Eventually).is_some()
             && self.of_kind(CommandKind::Singleton).is_none()

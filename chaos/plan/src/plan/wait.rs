@@ -7,31 +7,32 @@ use serde::{Deserialize, Serialize};
 /// How long a run waits for recovery. By default it waits for the oracle's `recovery`, and no longer.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Wait {
-    /// The startup time that the containers' health checks allow. It replaces `recovery` if it is longer.
+    /// The startup time that the containers' health checks allow. The run waits for the longer of this time and `recovery`.
     pub startup: Nanos,
-    /// How long the run keeps waiting after `recovery` has passed. None if it ends then.
+    /// How long the run keeps waiting after `recovery` has passed. None if the run ends at that point.
     pub overtime: Option<Overtime>,
-    /// The original limit of the overtime, if the search has shortened it because another run waited that
-    /// long without recovering. A shortened wait never reports a new violation.
+    /// The original limit of `overtime` (the wait beyond `recovery`), if the search has shortened it because another run waited that long
+    /// without recovering. A shortened wait never reports a new violation.
     pub whole_limit: Option<Nanos>,
     /// Whether a run stops waiting once it has a violation that waiting cannot undo. False if the workload
     /// accepts known findings, because an accepted one must not hide a second failure.
     pub ends_at_violation: bool,
     /// Whether the final reads repeat until replicas converge. `settle` is then a default that says when they begin, and no deadline.
     pub awaits_convergence: bool,
-    /// Whether a long wait continues without advancing the date, as in the control of a failure that followed such a jump.
+    /// Whether a long wait continues without advancing the nodes' date, to test whether such a jump itself caused a failure.
     pub keeps_date: bool,
     /// Whether a control run without faults kept its data when the date advanced, so that expiry cannot explain lost data.
     pub survives_date_jump: bool,
 }
 
-/// How a run keeps waiting when `recovery` is over.
+/// The extra time for which a run waits for its cluster after `recovery` has passed, to tell slow from dead.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Overtime {
-    /// The least time after the last fault for which a run waits.
+    /// The minimum time after the last fault for which a run waits before it gives up.
     pub limit: Nanos,
-    /// Whether the user has stated `recovery`. Then only the final drain keeps waiting, to distinguish late work from lost work.
+    /// Whether the user has stated `recovery`. Then only the final drain (collecting queued messages and jobs) keeps waiting, to
+    /// distinguish late work from lost work.
     pub has_deadline: bool,
 }
 
@@ -41,7 +42,7 @@ impl Overtime {
 }
 
 impl Wait {
-    /// Lowers the limit of an overtime that has no stated deadline.
+    /// Lowers the limit of the wait beyond `recovery`, unless the user has stated a deadline.
     pub fn shorten(&mut self, limit: Nanos) {
         if let Some(overtime) = &mut self.overtime
             && !overtime.has_deadline
@@ -55,7 +56,7 @@ impl Wait {
         (self.overtime, self.whole_limit) = (self.whole_overtime(), None);
     }
 
-    /// The overtime before it was [shortened](Wait::shorten).
+    /// The wait beyond `recovery`, with the limit that it had before it was [shortened](Wait::shorten).
     pub fn whole_overtime(&self) -> Option<Overtime> {
         let overtime = self.overtime?;
         Some(Overtime { limit: self.whole_limit.unwrap_or(overtime.limit), ..overtime })
@@ -65,7 +66,7 @@ impl Wait {
     #[must_use]
     pub fn updated(self, present: Wait) -> Wait {
         Wait {
-            // A plan that was saved without overtime keeps its deadline.
+            // A plan that was saved without a wait beyond `recovery` keeps its deadline.
             overtime: self.overtime.and(present.overtime),
             whole_limit: None,
             ends_at_violation: self.ends_at_violation && present.ends_at_violation,

@@ -1,10 +1,10 @@
-//! The faults of a run, from the first to the healing, the recovery and the drill.
+//! The faults of a run: injection, healing, recovery, and the drill (killing a minority of nodes after recovery).
 
 use super::{Alarm, Command, Driver, Phase};
 use chaos_node::{Nanos, NodeId, Observation, Role};
 use chaos_plan::faults::{Order, View};
 
-/// Messages that arrive within `recovery / SHORT_DELAY` do not postpone the final reads, but only their deadline.
+/// Delayed messages that arrive within `recovery / SHORT_DELAY` postpone only the deadline of the final reads, and not their start.
 const SHORT_DELAY: u64 = 4;
 
 impl Driver<'_> {
@@ -72,7 +72,7 @@ impl Driver<'_> {
         }
         let last_arrival = self.last_arrival();
         let in_flight = last_arrival.saturating_sub(self.now);
-        // The final reads can overlap a short delay, unless the cluster must have settled before them.
+        // The final reads may start while briefly delayed messages are in flight, unless the cluster must have settled first.
         let overlap = match self.plan.oracle.settle {
             Nanos::ZERO => self.plan.oracle.recovery / SHORT_DELAY,
             _ => Nanos::ZERO,
@@ -97,7 +97,8 @@ impl Driver<'_> {
         }
     }
 
-    /// Continues after the reader's reads have succeeded: repeats the baseline, kills the drill's next victim, or lets clients finish.
+    /// Continues after the reads that show recovery have succeeded: retries the operations that worked before the faults, kills the next
+    /// node of the drill (the final test with nodes down), or lets clients finish. `deaths` counts the drill's kills so far.
     pub(super) fn recovered(&mut self, deaths: usize) {
         let deadline = std::mem::replace(&mut self.wait.usual, Nanos::MAX);
         if self.survey.is_some() {

@@ -1,13 +1,13 @@
-//! The final drain of a message queue that is allowed to lose messages.
+//! The final drain (receiving all remaining messages) of a message queue that is allowed to lose messages.
 //!
-//! Such a system must deliver new messages after the faults, but may lose all of them until its consumers have reconnected. So
-//! before each pause the drain sends a new message to each queue that has delivered none, until several have arrived.
+//! Such a system must deliver new messages after the faults, but may lose all of them until its consumers have reconnected. So before each
+//! pause the drain sends a new message to each queue that has delivered none, until several have arrived.
 
 use chaos_node::behaviour::{Outcome, Route, Step, Turn, Workflow};
 use chaos_node::{Nanos, Op, Operation, Profile, Rng, Value, Values};
 use chaos_plan::plan::{AllowedLoss, Plan};
 
-/// An offset that keeps the values of new messages above all those that the baseline writes.
+/// An offset that keeps the values of new messages above those written to test operations before and after the faults.
 const SURVEY_VALUES: u64 = 100_000;
 
 /// The number of new messages that must arrive. With several, gaps between them reveal one broken consumer among many.
@@ -19,18 +19,18 @@ struct Lossy {
     queues: Vec<Value>,
     values: Values,
     rng: Rng,
-    /// How many drains have begun. All but the first are in overtime.
+    /// How often the final draining of the queues has begun. Each attempt after the first is past the usual time to recover.
     drains: u32,
     /// The messages that were sent after the faults were healed.
     sent: Vec<Op>,
     /// The new message whose send has not completed yet.
     sending: Option<Op>,
-    /// The queues that still get a new message in this round. The drain then waits for `pause`.
+    /// The queues that still get a new message before the client waits for `pause` and polls again.
     due: Vec<Value>,
     pause: Nanos,
 }
 
-/// Wraps the workflow in this drain if the plan allows lost messages and checks recovery. Otherwise returns it unchanged.
+/// Wraps the workflow in `Lossy` if the plan allows lost messages and checks recovery. Otherwise returns the workflow unchanged.
 pub(super) fn wrap(inner: Box<dyn Workflow>, plan: &Plan, profile: &Profile) -> Box<dyn Workflow> {
     if plan.oracle.allowed_loss != Some(AllowedLoss::Messages)
         || plan.baseline.operations.is_empty()

@@ -16,30 +16,30 @@ use chaos_plan::plan::http::HttpRules;
 use chaos_plan::plan::{AllowedLoss, Plan, PlannedOperation};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-/// How long the baseline waits for a node that does not respond, which may be a standby.
+/// How long the survey before the faults waits for a node that does not respond, which may be a standby.
 const SILENCE: Nanos = Nanos::from_secs(2);
 
-/// The errors that a trial tolerates if the baseline has seen an operation both succeed and fail at one node.
+/// The errors tolerated per operation and node if, before the faults, an operation both succeeded and failed at one node.
 const FLAKY_ERRORS: usize = 3;
 
 type Pass = BTreeMap<Probe, Vec<Sample>>;
 
 pub(super) struct Survey<'a> {
     plan: &'a Plan,
-    /// The node and operation of each trial of a pass. Writes come first, so that the reads can return their values.
+    /// The pairs of node and operation to try, in order. Writes come first, so that the reads can return their values.
     trials: Vec<(NodeId, &'static Operation)>,
     /// The write operation whose values later reads must return, if the survey includes it.
     probe: Option<behaviour::Probe>,
     values: Values,
     rng: Rng,
     baseline: Pass,
-    /// How often an operation must succeed in a row. The baseline lowers it to the fewest successes between two errors.
+    /// How often an operation must succeed in a row. Before the faults, this drops to the fewest successes seen between two errors.
     streak: usize,
     is_flaky: bool,
-    /// The operations that have succeeded at each node in the baseline.
+    /// The operations that have succeeded at each node before the faults.
     served: BTreeSet<(NodeId, &'static str)>,
-    /// The refusals seen in the baseline that the workload declares, by operation and kind. True if a node that also served the operation
-    /// sent it, as for an empty stock; such a refusal counts as a success. The others come from followers, and count as failures.
+    /// The declared refusals seen before the faults, by operation and kind. True if a node that also served the operation sent the refusal,
+    /// as for an empty stock; such a refusal counts as a success. The others come from followers, and count as failures.
     refusals: BTreeMap<(&'static str, String), bool>,
     round: Round,
     has_aged: bool,
@@ -48,33 +48,33 @@ pub(super) struct Survey<'a> {
     pub(super) has_response: bool,
 }
 
-/// The state of a series of passes: either those before the faults, or those after them.
+/// The state of the survey either before or after the faults: a series of passes, each of which tries every operation at every node.
 #[derive(Default)]
 struct Round {
     began: Nanos,
     follows_faults: bool,
-    /// Whether an error ends a trial at once, as in every second pass after the faults.
+    /// Whether the first error ends the attempts at an operation and node. After the faults, every second pass does so.
     tries_once: bool,
-    /// The trials that remain in this pass; the first of them is running.
+    /// The pairs of node and operation that remain to be tried in this pass; the first pair is being tried.
     queue: VecDeque<(NodeId, &'static Operation)>,
     streak: Streak,
     pass: Pass,
     /// The number of writes attempted so far. `writes` is the value that this count had at the last successful write.
     attempts: u32,
     writes: u32,
-    /// The values of the acknowledged probe writes, one of which a read must return.
+    /// The acknowledged values of the write that tests visibility. A read must return one of these values.
     written: Vec<Value>,
     /// The first value that each node returned for a counter. Increments are indistinguishable, so a larger value shows a new write.
     sums: BTreeMap<NodeId, i64>,
-    /// Whether the probe write got a refusal that the workload declares, so that reads may have no new value to return.
+    /// Whether the write that tests visibility got a refusal that the workload declares, so that reads may have no new value to return.
     was_refused: bool,
-    /// For each probe, the samples of the first pass after the faults that was as good as the baseline.
+    /// For each checked ability, the samples of the first pass after the faults in which it worked as well as before the faults.
     restored: Pass,
-    /// The trials that have reached the required streak of successes. In further passes one success suffices for them.
+    /// The pairs of operation and node that have reached the required streak of successes. When tried again, one success suffices.
     proven: BTreeSet<(&'static str, NodeId)>,
 }
 
-/// The results of the current trial's requests so far.
+/// The results so far of the consecutive requests that try one operation at one node.
 #[derive(Default)]
 struct Streak {
     /// The successes since the last failure.
@@ -92,7 +92,7 @@ impl<'a> Survey<'a> {
         let all = plan.baseline.operations.iter().filter_map(|f| profile.operation(f));
         let (reads, mut writes): (Vec<&Operation>, Vec<_>) = all.partition(|it| it.reads);
         let probe = Api::of(profile).probe;
-        // Repeat the probe write after the other writes, which may overwrite or remove its value.
+        // Repeat the write whose value reads must return after the other writes, which may overwrite or remove that value.
         let shown = writes.iter().position(|it| probe.is_some_and(|probe| probe.write == it.f));
         writes.extend(shown.filter(|at| at + 1 < writes.len()).map(|at| writes[at]));
         let mut trials = Vec::new();
@@ -119,7 +119,7 @@ impl<'a> Survey<'a> {
         })
     }
 
-    /// Begins the passes after the faults.
+    /// Starts the survey again after the faults, to compare its results with those from before the faults.
     pub(super) fn repeat(&mut self, now: Nanos) {
         let mut required = Pass::new();
         for sample in &self.plan.baseline.required {
@@ -137,7 +137,7 @@ impl<'a> Survey<'a> {
         self.pass_began = now;
     }
 
-    /// Begins another pass, and returns its first request.
+    /// Begins another pass over all operations and nodes, and returns the first request of that pass.
     pub(super) fn begin_pass(&mut self, at: Nanos) -> Option<PlannedOperation> {
         (self.round.queue, self.round.pass) = (self.trials.clone().into(), Pass::new());
         (self.pass_began, self.round.tries_once) =
@@ -145,7 +145,7 @@ impl<'a> Survey<'a> {
         self.next()
     }
 
-    /// The next request. None if the pass is over.
+    /// The survey's next request. None once every operation has been tried at every node.
     pub(super) fn next(&mut self) -> Option<PlannedOperation> {
         let &(node, operation) = self.round.queue.front()?;
         // A store may have lost only some of its shards, so the writes of a streak go to different keys.
@@ -158,10 +158,10 @@ impl<'a> Survey<'a> {
         Some(PlannedOperation { op, first: Some(node), ..self.plan.read_of(key) })
     }
 
-    /// When the next pass before the faults begins. None if the baseline is complete.
+    /// When to try all operations again before the faults. None if the baseline (the record of what works without faults) is complete.
     pub(super) fn next_baseline_pass(&mut self, now: Nanos) -> Option<Nanos> {
         let has_settled = self.has_settled(now);
-        // A crash may lose all writes within the `may_lose` window, so wait until those of the first pass are older than that.
+        // A crash may lose all writes within the `may_lose` window, so wait until the survey's first writes are older than that window.
         if let Some(window) = self.plan.oracle.allowed_loss.and_then(AllowedLoss::window)
             && !std::mem::replace(&mut self.has_aged, true)
         {
@@ -171,10 +171,10 @@ impl<'a> Survey<'a> {
         (!has_settled).then(|| now + Pace::Request.pause(now - self.round.began))
     }
 
-    /// Stores the finished pass as the baseline. Returns whether the results are stable, so that no further pass is needed.
+    /// Stores the latest results as the baseline (what works before the faults). Returns whether the results have stopped changing.
     fn has_settled(&mut self, now: Nanos) -> bool {
         let previous = std::mem::replace(&mut self.baseline, self.round.pass.clone());
-        // Keep the earlier, better result if a node or an operation stopped working during the baseline, so that it is still required.
+        // If a node or an operation stopped working even before the faults, keep its earlier, better result, which is then still required.
         for (probe, earlier) in &previous {
             let (then, count) = (successes(&previous, probe), successes(&self.baseline, probe));
             if count < then && (count == 0 || *probe == Probe::Responds) {
@@ -198,7 +198,7 @@ impl<'a> Survey<'a> {
     pub(super) fn is_restored(&mut self) -> bool {
         let Round { pass, restored, .. } = &mut self.round;
         for (probe, before) in &self.baseline {
-            // A probe may be missing from a pass if no operation led to its follow-up, such as an `ack`.
+            // Samples may be missing for a follow-up operation such as `ack`, if no request of this pass led to that operation.
             let after = pass.get(probe).map_or(&[][..], |samples| samples);
             if lost(before, after).is_empty() {
                 restored.entry(probe.clone()).or_insert_with(|| after.to_vec());
@@ -207,7 +207,7 @@ impl<'a> Survey<'a> {
         restored.len() == self.baseline.len()
     }
 
-    /// Records the result of a request of the current trial, and ends the trial once its outcome is clear.
+    /// Records the result of a request, and moves on to the next operation or node once the current pair's outcome is clear.
     pub(super) fn record(&mut self, op: &Op, done: &Completion, status: Option<u16>) {
         let has_response = std::mem::take(&mut self.has_response);
         let Some(&(node, operation)) = self.round.queue.front() else { return };
@@ -260,8 +260,8 @@ impl<'a> Survey<'a> {
                 false => Outcome::Fails(reason),
             });
         }
-        // A trial normally tolerates one error response. Otherwise identical passes could always hit the same
-        // refusal of a server that refuses, say, every tenth request.
+        // One error response per operation and node is normally tolerated. Otherwise identical passes could always hit the same refusal of
+        // a server that refuses, say, every tenth request.
         let tolerated = match self.is_flaky && has_response {
             true => FLAKY_ERRORS,
             false => usize::from(streak.has_responded && !*tries_once),
@@ -289,7 +289,7 @@ impl<'a> Survey<'a> {
             _ if has_response => Outcome::of_error(self.plan, &reason, status),
             _ => Outcome::Fails(reason),
         };
-        // A follow-up may succeed at any node, so the pass keeps one sample for it, which is a success if any request succeeded.
+        // A follow-up such as `ack` may succeed at any node, so only one sample is kept, which is a success if any request succeeded.
         let probe = Probe::Succeeds(op.f.clone());
         if successes(&self.round.pass, &probe) == 0 {
             let before = self.baseline.get(&probe).and_then(|samples| samples.first());
@@ -328,7 +328,7 @@ impl<'a> Survey<'a> {
         }
     }
 
-    /// The nodes at which a read of the last pass has succeeded.
+    /// The nodes at which a read succeeded in the latest pass over all operations and nodes.
     pub(super) fn readable_nodes(&self) -> BTreeSet<NodeId> {
         let reads = self
             .round
@@ -351,7 +351,7 @@ impl<'a> Survey<'a> {
         self.baseline.iter().filter_map(describe).collect::<Vec<_>>().join(", ")
     }
 
-    /// The result of the passes after the faults.
+    /// Which operations succeeded at which node, before the faults and after them, for the recovery check.
     pub(super) fn samples(&self, now: Nanos) -> Samples {
         let mut pass = self.round.pass.clone();
         pass.extend(self.round.restored.clone());

@@ -1,12 +1,11 @@
-//! Deadlines and retries for all stages of the recovery, such as the final reads, the drain and the health checks.
+//! Deadlines and retries for all stages of the recovery, such as the final reads, the draining of queues and the health checks.
 //!
 //! A stage only reports whether something is still pending. Its *usual time* derives from the workload's `recovery`.
 //!
-//! * If the workload states that time, it is a deadline. Its clock stops while load from outside the run keeps the
-//!   cluster waiting for a CPU, so a cluster that misses the deadline has had its whole time.
-//! * Otherwise the stage continues in [overtime](Overtime), for at least twice the longest outage: a backoff that
-//!   doubles can pause for as long as the outage has lasted. An exact run then advances the date by a day, so that
-//!   leases end, and waits again.
+//! * If the workload states that time, it is a deadline. Its clock stops while load from outside the run keeps the cluster waiting
+//!   for a CPU, so a cluster that misses the deadline has had its whole time.
+//! * Otherwise the stage continues in [overtime](Overtime), for at least twice the longest outage: a backoff that doubles can pause
+//!   for as long as the outage has lasted. A deterministic run then advances the date by a day, so that leases end, and waits again.
 
 use super::{Command, Driver};
 use chaos_node::{Nanos, NodeId};
@@ -21,7 +20,7 @@ use chaos_property::FaultRecord;
 
 pub const DAY: Nanos = Nanos::from_secs(24 * 3600);
 
-/// The cost of one attempt of a stage, which determines the pause between attempts.
+/// The cost of one attempt to see whether the cluster has recovered, which determines the pause between attempts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Pace {
     /// A check of the nodes' state, without client requests.
@@ -33,7 +32,7 @@ pub enum Pace {
 }
 
 impl Pace {
-    /// The pause before the next attempt: a fraction of the time waited so far. It bounds the error of a measured recovery time.
+    /// The pause before the next attempt: a fraction of the time waited so far, which bounds the error of a measured recovery time.
     pub fn pause(self, waited: Nanos) -> Nanos {
         let (fraction, least, most) = match self {
             // With longer pauses, the traffic of a worker would not count as sustained.
@@ -45,7 +44,7 @@ impl Pace {
     }
 }
 
-/// A stage that has exceeded its usual time, and how long the run has waited since the last fault.
+/// A recovery stage that has exceeded the time that `recovery` allows, and how long the run has waited since the last fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Overdue {
     pub stage: Stage,
@@ -59,7 +58,8 @@ pub struct Stall {
     pub longest: Nanos,
 }
 
-/// Whether the nodes' date may still jump, so that leases expire. It jumps at most once after the faults, and once per kill of the drill.
+/// Whether the nodes' date may still jump, so that leases expire. The date jumps at most once after the faults, and once after each kill of
+/// the drill (the final test with nodes down).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Date {
     Fixed,
@@ -73,21 +73,21 @@ enum Date {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Wait {
     stage: Stage,
-    /// When the last fault ended, or a node of the drill died.
+    /// When the last fault ended, or when the drill (the final test with nodes down) last killed a node.
     pub(super) since: Nanos,
-    /// The end of the current stage's usual time. It is `Nanos::MAX` between stages.
+    /// When the time that `recovery` allows for the current stage ends. `Nanos::MAX` between stages.
     pub(super) usual: Nanos,
-    /// The length of the whole wait including overtime, counted from `since`. Zero if there is no overtime,
-    /// or waiting has become pointless.
+    /// The length of the whole wait, including the extra time beyond `usual`, counted from `since`. Zero if the run gets no extra time, or
+    /// if waiting has become pointless.
     pub(super) overtime: Nanos,
     is_stated: bool,
     date: Date,
-    /// The time spent waiting for a CPU since `stalled_since`. It extends a stated deadline.
+    /// The time spent waiting for a CPU since `stalled_since`. This time extends a deadline that the workload states.
     stalled: Nanos,
     stalled_since: Nanos,
-    /// The last stage whose overtime was recorded.
+    /// The last stage that was recorded as overdue, so that each stage is recorded only once.
     noted: Option<Stage>,
-    /// When a run in overtime next checks whether its verdict is final.
+    /// When an overdue run next checks whether it already has a violation that waiting cannot undo.
     next_check: Nanos,
 }
 
@@ -114,7 +114,7 @@ impl Wait {
         }
     }
 
-    /// Makes the overtime last twice as long as the longest time in which some fault was active.
+    /// Extends the wait for recovery to at least twice the longest continuous period in which some fault was active.
     pub(super) fn outlast(&mut self, faults: &[FaultRecord]) {
         let outages = faults.iter().filter(|fault| fault.kind != idle::KIND.name);
         let mut spans = Vec::from_iter(outages.filter_map(|fault| fault.applied.zip(fault.ended)));
@@ -139,21 +139,22 @@ impl Wait {
         }
     }
 
-    /// Lets the present stage advance the date, although an earlier one has done that.
+    /// Lets the current stage advance the nodes' date, although an earlier stage has already advanced it.
     pub(super) fn allow_date_jump(&mut self) {
         if matches!(self.date, Date::AdvancedBefore(_)) {
             self.date = Date::MayAdvance;
         }
     }
 
-    /// Extends the deadline by a wait for a CPU. A long stall causes timeouts and elections, so it gives the cluster its whole time again.
+    /// Extends the deadline by the time spent waiting for a CPU. A long stall causes timeouts and elections, so it restarts the deadline.
     pub(super) fn add_stall(&mut self, stall: Stall, tolerated: Nanos, now: Nanos) {
         let elapsed = now.saturating_sub(self.stalled_since).min(Overtime::LIMIT);
         let is_long = stall.longest > tolerated.min(Self::LONG_STALL);
         self.stalled = if is_long { elapsed } else { elapsed.min(self.stalled + stall.total) };
     }
 
-    /// Whether the stage continues past its usual time. A drain does so even after a stated deadline, to tell late work from lost work.
+    /// Whether the stage keeps waiting past `usual`. Draining queues does so even after a stated deadline, to tell
+    /// late work from lost work.
     fn has_overtime(&self) -> bool {
         self.overtime > Nanos::ZERO && (!self.is_stated || self.stage == Stage::Drain)
     }
@@ -163,7 +164,7 @@ impl Wait {
         self.overtime.min(Overtime::LIMIT)
     }
 
-    /// How long a drain in overtime waits without progress.
+    /// How long the final draining of queues and jobs waits without progress, once it is overdue.
     pub(super) fn length(&self) -> Nanos {
         if matches!(self.date, Date::Advanced(_)) { self.second_wait() } else { self.overtime }
     }
@@ -180,7 +181,7 @@ impl Wait {
         }
     }
 
-    /// When the stage is over at the latest.
+    /// The latest time at which the current recovery stage can end.
     #[inline]
     pub(super) fn end(&self) -> Nanos {
         // The attempt that begins at the limit must be able to finish before the date is advanced.
@@ -202,7 +203,7 @@ impl Wait {
 }
 
 impl Driver<'_> {
-    /// The stage that the run is waiting for, if it is in overtime.
+    /// The recovery stage that the run is waiting for, if that stage has exceeded the time that `recovery` allows.
     pub fn overdue(&self, now: Nanos) -> Option<Overdue> {
         self.wait.overdue(now).filter(|overdue| self.wait.noted == Some(overdue.stage))
     }
@@ -213,7 +214,7 @@ impl Driver<'_> {
         self.wait.add_stall(stall, tolerated, self.now);
     }
 
-    /// Disables overtime, so that each remaining stage gets only its usual time.
+    /// Disables the extra wait, so that each remaining recovery stage gets only the time that `recovery` allows.
     pub fn end_overtime(&mut self) {
         self.wait.overtime = Nanos::ZERO;
     }
@@ -223,7 +224,7 @@ impl Driver<'_> {
         self.now + self.plan.oracle.settle + self.plan.time_to_recover()
     }
 
-    /// Records that a stage is in overtime, and asks now and then whether waiting can still change the verdict.
+    /// Records that a recovery stage is overdue, and checks at doubling intervals whether waiting can still change the verdict.
     pub(super) fn watch_overtime(&mut self, at: Nanos) {
         let Some(Overdue { stage, .. }) = self.wait.overdue(at) else { return };
         if self.wait.noted.replace(stage) != Some(stage) {
@@ -240,7 +241,7 @@ impl Driver<'_> {
         }
     }
 
-    /// Ends the overtime, because this property is already violated and waiting longer cannot change that.
+    /// Stops the extra wait for recovery, because this property is already violated and waiting longer cannot change that.
     pub(super) fn stop_waiting(&mut self, violated: Property) {
         self.record(Note::Decided(violated));
         self.end_overtime();
