@@ -1,8 +1,8 @@
 //! Finds the variables that a workload's commands set themselves, because their values may be secrets.
 //!
-//! Besides the commands it reads the shell scripts and `.env` files that they name, directly or through another script, and the
-//! configuration of Cargo, make or npm if they start that. `chaos test` passes a tool's variables through such a script. No other file is read: a pack has each file that
-//! an exact run opened, so only those qualify that the command opens anyway.
+//! Besides the commands it reads the shell scripts and `.env` files that they name, and the configuration of Cargo, make or npm if
+//! they start that. `chaos test` passes a tool's variables through such a script. A pack has each file that an exact run opened,
+//! so a run reads only what its commands open anyway. The [host](super::env_files) also follows the files that a script names.
 
 #![allow(clippy::disallowed_methods, reason = "the values are in the user's files")]
 
@@ -19,6 +19,11 @@ const LARGEST_FILE: u64 = 1 << 20;
 const PREFIXES: [&str; 8] = ["exec", "env", "export", "readonly", "then", "else", "do", "{"];
 
 pub(super) fn of(plan: &ServerPlan) -> Vec<Variable> {
+    within(plan, 1)
+}
+
+/// `depth` is the length of the longest chain of files that name each other.
+pub(super) fn within(plan: &ServerPlan, depth: usize) -> Vec<Variable> {
     let mut found = Found::default();
     for command in plan.commands() {
         found.scan(command);
@@ -28,9 +33,11 @@ pub(super) fn of(plan: &ServerPlan) -> Vec<Variable> {
         return found.variables;
     }
     let mut seen = BTreeSet::new();
-    while let Some(file) = found.files.pop() {
-        if seen.insert(file.clone()) {
-            found.scan(&read(Path::new(&file)).unwrap_or_default());
+    for _ in 0..depth {
+        for file in std::mem::take(&mut found.files) {
+            if seen.insert(file.clone()) {
+                found.scan(&read(Path::new(&file)).unwrap_or_default());
+            }
         }
     }
     if found.starts_make {

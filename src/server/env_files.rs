@@ -1,18 +1,26 @@
 //! Finds the secrets in the `.env` files of the working directory, which libraries such as dotenv load without a command
-//! that names them.
+//! that names them, and in the files that only a script names.
 //!
 //! The host reads these files and hides their secrets after a run. A guest must not open them, because its pack would then
 //! include them.
 
 #![allow(clippy::disallowed_methods, reason = "the values are in the user's files")]
 
-use super::assignments::read;
+use super::assignments::{read, within};
 use chaos::known_secrets::KnownSecrets;
+use chaos::plan::TargetPlan;
 use std::fs;
 
+/// The longest chain of scripts that name each other.
+const MAX_DEPTH: usize = 8;
+
 /// The values of their variables that have sensitive names, and the passwords in their URLs.
-pub fn secrets() -> Vec<String> {
+pub fn secrets(targets: &[&TargetPlan]) -> Vec<String> {
     let mut known = KnownSecrets::default();
+    let servers = targets.iter().filter_map(|target| target.server());
+    for (name, value) in servers.flat_map(|server| within(server, MAX_DEPTH)) {
+        known.add_named(&name, &value);
+    }
     for entry in fs::read_dir(".").into_iter().flatten().flatten() {
         let name = entry.file_name();
         if name == ".env" || name.as_encoded_bytes().starts_with(b".env.") {

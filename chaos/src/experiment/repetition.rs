@@ -15,7 +15,7 @@ use crate::facts::notes::Note;
 use crate::facts::probe::{Probe, Sample, Samples, Stage, lost};
 use crate::faults::date_jump::DateJump;
 use crate::finding::Case;
-use crate::plan::{Moment, Plan, PlannedFault};
+use crate::plan::{ClientPlan, Moment, Plan, PlannedFault};
 use crate::world::WorldKind;
 use chaos_checker::Budget;
 use chaos_node::{Nanos, NodeId};
@@ -73,6 +73,11 @@ pub(super) async fn after_date_jump(lab: &Lab, run: Case) -> Case {
 async fn keeps_data_for_a_day(lab: &Lab, run: &Case, doubted: &[Violation]) -> bool {
     let phases = run.execution.phases;
     let mut plan = without_faults(&run.plan.as_executed(&run.execution));
+    if run.plan.has_written_steps() {
+        // The control has no steps, so a client sends their operations.
+        let operations = run.plan.script().iter().flat_map(|step| step.act.operations());
+        plan.load.clients.push(ClientPlan { operations: operations.cloned().collect() });
+    }
     let at =
         plan.schedule.duration + phases.end.saturating_sub(phases.healed.unwrap_or(phases.end));
     let (fault, lasts) = (DateJump { by: DAY }.into(), Nanos::from_secs(60));

@@ -163,7 +163,7 @@ impl WorldNeeds<'_> {
         let host = Host::look(self.jobs.map(NonZeroUsize::get)).usage()?;
         let mut exact = Exact::new(kernel, host, &programs, self.run_timeout);
         exact.coverage.clone_from(&self.coverage);
-        exact.secrets = env_files::secrets();
+        exact.secrets = env_files::secrets(&self.systems);
         let exact =
             exact.with_images(&self.systems).context("cannot prepare the images").unavailable()?;
         exact.check_host(&self.systems).unavailable()?;
@@ -214,7 +214,7 @@ impl WorldNeeds<'_> {
         let folder = folder()?;
         let mut world =
             Processes::new(arenas, launchers, throttle, self.run_timeout).unavailable()?;
-        world.secrets = env_files::secrets();
+        world.secrets = env_files::secrets(&self.systems);
         Ok((world, folder))
     }
 

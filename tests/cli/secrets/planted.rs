@@ -138,7 +138,8 @@ fn a_secret_that_a_program_loads_from_dotenv_is_hidden_and_an_unread_file_is_not
 #[test(slow, needs(Kernel, Program("make")))]
 fn secrets_of_a_sourced_script_and_of_a_makefile_are_hidden() {
     let tests = with_out(Home::new());
-    tests.write("run.sh", ". ./settings.sh; make");
+    tests.write("run.sh", ". ./settings.sh; false && . ./production.sh; make");
+    tests.write("production.sh", "export THIRD_TOKEN=MADEUP-unread");
     tests.write("settings.sh", "export FIRST_TOKEN=MADEUP-sourced; . ./empty.sh");
     tests.write("empty.sh", "# . ./settings.sh");
     tests.write(
@@ -148,6 +149,8 @@ fn secrets_of_a_sourced_script_and_of_a_makefile_are_hidden() {
     chaos(&tests, &format!("test -n 1 {OUTPUTS} --no-shrink -- sh run.sh"), &[], &[]).code(1);
     let log = tests.campaign("out/reports").join("runs/1/nodes/n1/stderr.log");
     assert!(contents(&log).contains("*** ***"));
+    let inputs = contents(&tests.campaign("out/reports").join("runs/1/verdict.json"));
+    assert!(inputs.contains("settings.sh") && !inputs.contains("production.sh"), "{inputs}");
 }
 
 /// A pack has the project's own secrets, and takes those of the shell from the shell.
