@@ -85,7 +85,7 @@ pub(super) fn deadline(plan: &Plan, execution: &Recorded) -> Deadline {
     Deadline { waited_until, stalled: Note::stalled(execution).unwrap_or_default() }
 }
 
-/// The first time that the driver advanced the wall clock to end a long wait, and the stage that it was waiting for.
+/// The time at which the driver advanced the wall clock to end a long wait, and the stage that it was waiting for.
 struct DateJump {
     time: Nanos,
     stage: Stage,
@@ -97,7 +97,7 @@ impl DateJump {
         let mut jump = None;
         for (stamp, note) in Note::all(execution) {
             if let Note::Diagnostic(Diagnostic::DateAdvanced { stage, has_helped }) = note {
-                jump.get_or_insert(DateJump { time: stamp.time, stage, has_helped }).has_helped |=
+                jump.get_or_insert(DateJump { time: stamp.time, stage, has_helped }).has_helped =
                     has_helped;
             }
         }

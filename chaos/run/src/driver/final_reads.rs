@@ -87,9 +87,6 @@ impl Driver<'_> {
     pub(super) fn recover(&mut self, deaths: usize, reads: Nanos) {
         (self.phase, self.wait.since) = (Phase::Recovery { deaths }, self.now);
         self.wait.begin(Stage::Reads, self.usual_end(), self.now);
-        if deaths > 0 && self.plan.advances_date_per_death() {
-            self.wait.allow_date_jump();
-        }
         (self.accounted, self.excluded) = (reads, Nanos::ZERO);
         self.wake(reads, Alarm::Client(self.reader()));
     }

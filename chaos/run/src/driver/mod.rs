@@ -629,43 +629,6 @@ mod tests {
         assert_eq!([ready, recovered, drilled], [1, 50, 51].map(|time| Some(at(time))));
     }
 
-    #[test]
-    fn the_date_advances_for_the_lease_of_each_victim_of_the_drill() {
-        let (rules, drill) = (chaos_plan::plan::Rules::CURRENT, vec![NodeSpec::One; 2]);
-        let mut plan = plan().with_drill(drill).with_clients(Vec::new()).edited(|new| {
-            new.id.rules = rules;
-            new.nodes = 5;
-        });
-        let limit = chaos_plan::plan::Overtime::LIMIT;
-        plan.schedule.wait.overtime =
-            Some(chaos_plan::plan::Overtime { limit, has_deadline: false });
-        let (mut driver, mut now, mut leases) = (started(&plan, Nanos::ZERO), Nanos::ZERO, 0);
-        while !driver.is_over(now) {
-            let event;
-            (now, event) = match driver.command().unwrap() {
-                Command::Wake { at, alarm } => (now.max(at), Event::Alarm(alarm)),
-                Command::Send { client, .. } if leases == 0 => {
-                    let attempt = Attempt::Answered(Reply::Ok(Value::Nil));
-                    (now + Nanos(1), Event::Attempt { client, attempt })
-                }
-                Command::Send { client, until, .. } | Command::Sleep { client, until } => {
-                    (until, Event::Attempt { client, attempt: Attempt::Elapsed })
-                }
-                Command::Inject(Order::Kill { .. }) => {
-                    leases += 1;
-                    continue;
-                }
-                Command::AdvanceDate(_) => {
-                    leases = 0;
-                    continue;
-                }
-                _ => continue,
-            };
-            driver.on(now, event);
-        }
-        assert!(driver.finish(now).phases.drilled.is_some_and(|time| time > limit * 2));
-    }
-
     /// When the reader is done after the faults, if each response takes this long.
     fn recovery_with_responses_after(delay: Nanos, has_slow_reads: bool) -> Option<Nanos> {
         let plan = plan()

@@ -58,8 +58,7 @@ pub struct Stall {
     pub longest: Nanos,
 }
 
-/// Whether the nodes' date may still jump, so that leases expire. The date jumps at most once after the faults, and once after each kill of
-/// the drill (the final test with nodes down).
+/// Whether the nodes' date may still jump, so that leases expire. The date jumps at most once in a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Date {
     Fixed,
@@ -136,13 +135,6 @@ impl Wait {
         self.stage = stage;
         if let Date::Advanced(time) = self.date {
             self.date = Date::AdvancedBefore(time);
-        }
-    }
-
-    /// Lets the current stage advance the nodes' date, although an earlier stage has already advanced it.
-    pub(super) fn allow_date_jump(&mut self) {
-        if matches!(self.date, Date::AdvancedBefore(_)) {
-            self.date = Date::MayAdvance;
         }
     }
 

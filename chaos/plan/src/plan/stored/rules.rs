@@ -36,11 +36,6 @@ impl Plan {
             && !self.schedule.wait.ends_at_violation
     }
 
-    /// Whether the date may advance again after each death of the drill, whose victim may hold a lease of its own.
-    pub fn advances_date_per_death(&self) -> bool {
-        self.id.rules >= Rules(2)
-    }
-
     /// Whether a test command gets chaos's reporters without asking for them.
     pub fn adds_reporters(&self) -> bool {
         self.id.rules >= Rules(2)
