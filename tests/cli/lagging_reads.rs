@@ -67,7 +67,7 @@ fn a_loss_after_a_jump_of_the_date_counts_unless_the_jump_alone_loses_data() {
     let steps =
         "steps: [send: { op: put, value: '1' }, kill: { nodes: [n1] }, start: { nodes: [n1] }]";
     for (quirk, code, expected) in [
-        ("keeps", 0, "1 valid"),
+        ("keeps", 0, "1 run valid"),
         ("forgets", 1, "linearizable/lost-write"),
         ("expires", 2, "advanced the date"),
     ] {
