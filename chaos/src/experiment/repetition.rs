@@ -7,7 +7,7 @@
 use super::lab::{Lab, Purpose};
 use super::vary::{self, on_behalf_of};
 use crate::check::control::without_faults;
-use crate::check::{Property, Status, Verdict, Violation, check};
+use crate::check::{Property, PropertyExt, Status, Trait, Verdict, Violation, check};
 use crate::diagnostic::Diagnostic;
 use crate::driver::DAY;
 use crate::facts::Payload;
@@ -36,8 +36,10 @@ pub(super) async fn after_stall(lab: &Lab, run: Case) -> (Case, Option<Diagnosti
 /// the jump, which equals the run up to that point. Data may expire during that control's wait too, so a violation about data needs
 /// the opposite control: the jump without the faults.
 pub(super) async fn after_date_jump(lab: &Lab, run: Case) -> Case {
-    let (of_data, others): (Vec<_>, Vec<_>) =
+    let (mut of_data, others): (Vec<_>, Vec<_>) =
         doubted_by_date(&run).into_iter().partition(|violation| !violation.events.is_empty());
+    // Only the final reads look at old data again after the control's jump.
+    of_data.retain(|violation| violation.property.has(Trait::ComparesData));
     if !of_data.is_empty() && keeps_data_for_a_day(lab, &run, &of_data).await {
         let plan = run.plan.edited(|plan| plan.schedule.wait.survives_date_jump = true);
         return Case::check(plan, run.execution, &lab.context.accepted, &Budget::default());

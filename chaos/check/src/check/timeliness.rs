@@ -3,7 +3,7 @@
 //! A liveness property only reports that something has not happened. That proves nothing if the run was cut short, if it stopped
 //! waiting, or if the host was overloaded. [`judge`] is the only function that turns such a verdict into unknown.
 
-use super::checks::Check;
+use super::checks::{Check, Trait};
 use super::recoveries::last_work;
 use crate::properties::recovery::Deadline;
 use crate::properties::{Property, leadership, overlap};
@@ -184,7 +184,7 @@ fn doubt<'a>(
         error
     } else if check.definition.timed && execution.lost > 0 && !has_waited() {
         Some(Reason::LostFrames(execution.lost))
-    } else if plan.schedule.wait.survives_date_jump && !evidence.events.is_empty() {
+    } else if plan.schedule.wait.survives_date_jump && check.traits.contains(&Trait::ComparesData) {
         None
     } else {
         let onset = super::onset(property, evidence);
