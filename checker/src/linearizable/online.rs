@@ -73,7 +73,7 @@ pub enum FollowError<E> {
 ///
 /// ```
 /// use chaos_checker::history::Events;
-/// use chaos_checker::{Budget, Online, Standing, model::Register};
+/// use chaos_checker::{Budget, Online, Standing, rules::Register};
 ///
 /// let log = r#"
 /// {"process":0,"type":"invoke","f":"read"}
