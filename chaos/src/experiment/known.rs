@@ -78,7 +78,7 @@ fn known_finding(lab: &Lab, run: &Case) -> Option<Id> {
     first
 }
 
-/// Tells the search which failures outlasted the full wait. The cost of that wait limits how often later runs get the full wait.
+/// Reports to the search which failures outlasted the full wait. The cost of that wait limits how often later runs get the full wait.
 pub(super) fn record(lab: &Lab, case: &Case) {
     let causes = missed_failures(case).into_iter().filter(|failure| failure.follows.is_none());
     let waits = Vec::from_iter(causes.map(|failure| Probe::Wait(failure.id.clone())));

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The position of a run in a campaign: the index of its workload, its seed, and the number of runs that ended before it. A
-/// replay repeats one seed, so only the last part tells its runs apart.
+/// replay repeats one seed, so only the last part distinguishes its runs.
 pub(super) type Place = (usize, u64, u64);
 
 /// Runs with something in common: their number, and the first of them.

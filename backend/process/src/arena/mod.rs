@@ -263,7 +263,7 @@ impl Arena {
 
     fn rtnl(&self, end: Endpoint) -> io::Result<Rtnl<'static>> {
         if end.0 == self.slot().nodes {
-            // The namespace thread is in the clients' network unless it is told otherwise.
+            // The namespace thread is in the clients' network until a task enters another one.
             return self.pool.launcher.run(Rtnl::open);
         }
         self.in_network(end, Rtnl::open)

@@ -36,7 +36,7 @@ pub struct TestPlan {
     pub build_variables: Option<BTreeMap<String, String>>,
 }
 
-/// The environment variable that tells a test command the only test that it needs to run.
+/// The environment variable that names the only test that a test command needs to run.
 #[doc(hidden)]
 pub const ONLY_TEST: &str = "CHAOS_ONLY_TEST";
 

@@ -268,7 +268,7 @@ fn marks_of_all_starts_count() {
     assert_eq!(marks(&[(200, 50, Fault::Kill(Kill { victims: N1 }))]), ["restarted"]);
 }
 
-/// If this fails, plans take another course than before. Raise [`Rules::CURRENT`], so that replays of saved failures
+/// If this fails, stored plans no longer reproduce. Raise [`Rules::CURRENT`], so that replays of saved failures
 /// can say so, and then write the new hash here.
 #[test]
 fn plans_take_the_course_that_their_rules_define() {
