@@ -5,7 +5,7 @@ use std::fmt;
 /// An error with its exit code.
 #[derive(Debug)]
 pub enum Failure {
-    /// Exit code 64: a mistake on the command line or in a file.
+    /// Exit code 64: the command line or an input file is invalid.
     Usage(anyhow::Error),
     /// Exit code 69: the machine lacks something, or a file could not be written.
     Unavailable(anyhow::Error),
@@ -20,9 +20,9 @@ impl fmt::Display for Failure {
 
 /// Turns errors into a [`Failure`].
 pub trait Blame<T> {
-    /// The user made a mistake.
+    /// Blames the error on the user's command line or files.
     fn usage(self) -> Result<T, Failure>;
-    /// The machine does not allow it.
+    /// Blames the error on the machine, such as for a missing tool or a full disk.
     fn unavailable(self) -> Result<T, Failure>;
 }
 

@@ -8,7 +8,7 @@ use std::io;
 use std::thread;
 use std::time::{Duration, Instant};
 
-/// `timeout` sends its signal twice at once. That is not a second Ctrl-C.
+/// A signal this soon after the first is not a second Ctrl-C: the `timeout` command sends its signal twice at once.
 const TWICE: Duration = Duration::from_millis(200);
 
 /// Starts a thread that waits for signals. The first SIGINT or SIGTERM interrupts the work, and the

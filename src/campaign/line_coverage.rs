@@ -25,7 +25,7 @@ pub(super) fn look_for_python(spec: &mut Spec, trials: Trials<'_>, collector: &C
         collector.has_python().then(|| collector.selection.rules());
 }
 
-/// Saves the coverage after each run, before the journal has the run, so that a resumed campaign lacks no coverage.
+/// Saves line coverage after each run, before `runs.jsonl` lists the run, so that a resumed campaign lacks no coverage.
 pub(super) struct CoverageSink {
     pub collector: Arc<Collector>,
     pub campaign: PathBuf,

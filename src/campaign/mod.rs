@@ -76,7 +76,7 @@ pub struct Campaign {
     spec: Spec,
     /// The journal of the interrupted campaign that this one resumes, and its open `runs.jsonl`.
     resumed: Option<(Journal, fs::File)>,
-    /// If this is a shard on a cluster (`--on`), the folder of the whole campaign. Only the whole campaign runs controls.
+    /// If this is a shard of a Slurm or Kubernetes campaign (`--on`), the folder of the whole campaign.
     whole: Option<PathBuf>,
 }
 
@@ -150,12 +150,13 @@ impl Campaign {
         if interrupt.is_set() {
             results.interrupted();
         }
-        // The world's processes count towards the campaign's CPU time only after they have exited.
+        // The backend's child processes count towards the campaign's CPU time only after they have exited.
         drop(world);
         Ok(results.finish())
     }
 
-    /// Examines the findings after the last run: runs controls, finds the faults that each needs, shrinks and measures.
+    /// After the last run, re-executes failed runs to rule out errors of the test, to find the faults that each failure
+    /// needs, to shrink it, and to measure how often it reproduces.
     fn examine(
         &self,
         world: &dyn World,
@@ -189,18 +190,17 @@ impl Campaign {
         }
     }
 
-    /// The time after which no run starts, if there is a `--budget`. All shards on a cluster share one deadline.
+    /// The end of `--budget`, after which no run starts. All shards of a Slurm or Kubernetes campaign share it.
     fn deadline(&self) -> Result<Option<Instant>, Failure> {
         let Some(mut left) = self.spec.options.budget.map(Duration::from) else { return Ok(None) };
         if let Some(shared) = self.whole.as_deref().map(Expiry::deadline) {
             shared.set_once(left).unavailable()?;
             left = shared.left().map_or(left, |shared| shared.min(left));
         }
-        // An overflowing deadline means no deadline.
         Ok(Instant::now().checked_add(left))
     }
 
-    /// Opens the world that executes the runs, creates the campaign's folder, and notes both in `spec.start`.
+    /// Opens the backend that executes the runs, creates the campaign's folder, and records both in `spec.start`.
     fn open<'t>(
         &mut self,
         targets: &'t Targets,

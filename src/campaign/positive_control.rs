@@ -1,4 +1,4 @@
-//! Chooses the workloads whose checks must show that they [notice a loss of data](chaos::experiment::wipe).
+//! Erases all nodes' data in an extra run of each passing workload: its checks must [notice](chaos::experiment::wipe).
 
 use super::config::order::{MIN_CAMPAIGN_RUNS, Turn};
 use super::config::spec::Spec;
@@ -13,7 +13,7 @@ use std::sync::Arc;
 pub(super) fn run(spec: &Spec, trials: Trials<'_>, results: &mut Results) {
     for (index, workload) in spec.start.workloads.iter().enumerate() {
         let Some(part) = results.so_far().runs.part(&workload.name) else { continue };
-        // The plans of some seeds write nothing that a wipe could lose, so several seeds are tried.
+        // Some seeds write nothing that erasing the nodes' data could lose, so several seeds are tried.
         let control = |number| wipe::plan(&spec.plan(Turn { workload: index, number }));
         if part.status() == Status::Valid
             && part.tally.runs() >= MIN_CAMPAIGN_RUNS

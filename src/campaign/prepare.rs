@@ -130,7 +130,7 @@ impl Campaign {
         let (source, files) = (Source::Search(loaded), saved.files());
         let start = CampaignStart { out, kind, ..journal.start.clone() };
         if !saved.options.engine.is_local() {
-            // A campaign on a cluster skips no run here: it reads all runs again from the journals of its shards.
+            // With Slurm or Kubernetes no run is marked as done here: all are read again from the shards' journals.
             return Ok(Campaign::of(saved.options, source, files, start, BTreeSet::new()));
         }
         let done = finished_turns(&journal)?;
@@ -138,7 +138,7 @@ impl Campaign {
         Ok(Campaign { resumed: Some((journal, file)), ..campaign })
     }
 
-    /// Prepares one shard of a campaign on a cluster, or resumes that shard if it was interrupted.
+    /// Prepares one shard of a Slurm or Kubernetes campaign, or resumes that shard if it was interrupted.
     pub fn shard(folder: &Path, index: u64, targets: &Targets) -> Result<Campaign, Failure> {
         let warning = Inputs::read(folder).unavailable()?.compare().unavailable()?;
         let mut campaign = Campaign::part(folder, index, targets)?;
@@ -155,8 +155,8 @@ impl Campaign {
         let shard = Shard::new(index, of).ok_or_else(|| anyhow!("shard {index} of {of}"));
         let out = folder.join(remote::folder(index));
         if out.join("campaign.json").exists() {
-            // The cluster may have restarted this shard while its previous job still runs. That job stops when its lease
-            // expires.
+            // Slurm or Kubernetes may have restarted this shard while its previous job still runs. That job stops when
+            // its lease expires.
             let began = Instant::now();
             while is_running(&out) && began.elapsed() < LEASE {
                 thread::sleep(Duration::from_secs(1));
@@ -175,7 +175,7 @@ impl Campaign {
             no_shrink: true,
             ..options
         };
-        // A shard stores no `origin`, because the cluster chooses the working directory of its job.
+        // A shard stores no working directory (`origin`), because Slurm or Kubernetes chooses that for each job.
         let mut saved = SavedOptions { options, workloads, sampling, overtime, origin: None };
         let kind = saved.search(start.regressions())?;
         let mut loaded = saved.load(targets)?;
@@ -185,7 +185,7 @@ impl Campaign {
         Ok(Campaign::of(saved.options, source, files, start, BTreeSet::new()))
     }
 
-    /// Repeats a plan as often as the options say. `changes` lists how the inputs of a saved exact run differ now.
+    /// Prepares a replay of a plan. `changes` lists the inputs that have changed since a deterministic run was saved.
     pub fn replay(plan: Plan, options: CampaignOptions, changes: Option<Vec<String>>) -> Campaign {
         let failure = saved_failure(&plan, &options, changes);
         let start = start_of_replay(&plan, CampaignKind::Replay { failure });

@@ -1,9 +1,11 @@
 //! Executes the trials (extra executions) of [experiments](chaos::experiment) beside ordinary runs, on all CPUs of the backend.
 //!
-//! A free CPU gets a trial that an experiment waits for, else a new run, else a trial that will probably be needed later. Every experiment
-//! thus has a CPU before another can begin, which bounds the number of experiments.
+//! An experiment answers a question about a run, such as which faults its failure needs. A free CPU gets a trial that
+//! an experiment waits for, else a new run, else a trial that will probably be needed later. Every experiment thus has
+//! a CPU before another can begin, which bounds the number of experiments.
 //!
-//! The repetition of a run that an overloaded host stalled is the exception: it waits until no new run can start and few plans execute.
+//! A run that is inconclusive because the host was overloaded has *stalled*. Its repetition waits until no new run can
+//! start and few plans are executing.
 
 use super::worlds::trials::Show;
 use crate::record::CampaignEvent;
@@ -28,16 +30,17 @@ pub(super) const CHECK_TIMEOUT: Duration = Duration::from_secs(60);
 /// The number that identifies every ordinary run in a [`Batch`]. The extra executions of experiments are numbered from 1.
 const RUN: usize = 0;
 
-/// New runs pause when this many stalled runs await their repetition. Each stalled run is held in memory, and a campaign may have no end.
+/// New runs pause when this many runs wait to be repeated because the host was overloaded. Each waiting run is held in
+/// memory, and a campaign may have no end.
 const MAX_DEFERRED: usize = 32;
-/// Stalled runs are repeated at the usual concurrency divided by this number, so that they do not stall again.
+/// Runs that an overloaded host made inconclusive are repeated at the usual concurrency divided by this number.
 const QUIET_DIVISOR: usize = 8;
 
-/// An experiment with the deadline at which it is stopped, even if it wants further executions.
+/// An experiment (a function that requests re-executions of a run), with the deadline at which it is stopped.
 pub(super) struct Task<T> {
     pub(super) experiment: Experiment<T>,
     pub(super) deadline: Option<Instant>,
-    /// The deadline that applies instead while the experiment waits for the repetition of a stalled run.
+    /// The deadline that applies instead while the experiment waits to repeat a run that an overloaded host delayed.
     pub(super) repetition_deadline: Option<Instant>,
 }
 
@@ -49,12 +52,12 @@ impl<T> Task<T> {
     }
 }
 
-/// The source of a campaign's ordinary runs. Each finished run leads to an experiment, which usually needs no further execution.
+/// The source of a campaign's ordinary runs. Each finished run becomes a task, which may request re-executions.
 pub(super) trait RunSource<T>: Sync {
-    /// The plan of the next run. None if no run can start now; the conclusion of an experiment may change that.
+    /// The plan of the next run. None if no run can start yet, as when its plan depends on an unfinished run's result.
     fn next(&self) -> Option<Plan>;
 
-    /// See [`Batch::shares_boot`].
+    /// Whether other runs start from the same snapshot of the booted cluster. See [`Batch::shares_boot`].
     fn shares_boot(&self, plan: &Plan) -> bool;
 
     fn ended(&self, plan: Plan, execution: Recorded, opened: Option<OpenedFiles>) -> Task<T>;
@@ -68,7 +71,7 @@ pub(super) trait RunSource<T>: Sync {
     fn reached(&self, _plan: &Plan, _time: Nanos) {}
 }
 
-/// Executes all runs and their experiments. The callback `concluded` may be slow: it blocks only its own thread.
+/// Executes all runs and the re-executions that they request. `concluded` may be slow: it blocks only its own thread.
 pub(super) fn run<T>(
     trials: Trials<'_>,
     runs: &dyn RunSource<T>,
@@ -114,15 +117,15 @@ struct State<T> {
     last_key: usize,
     /// The number of ordinary runs that are executing.
     runs: usize,
-    /// Whether new runs wait until all stalled runs are repeated. See [`MAX_DEFERRED`].
+    /// Whether new runs wait until all runs that an overloaded host delayed are repeated. See [`MAX_DEFERRED`].
     is_paused: bool,
 }
 
 #[derive(Clone, Copy)]
 enum Wanted {
-    /// An experiment's next execution, up to `ahead` before its result is needed. See [`Experiment::propose`].
+    /// An experiment's next execution, which may start `ahead` executions early. See [`Experiment::propose`].
     Trial { ahead: usize },
-    /// The repetition of a stalled run, which starts only while fewer than `jobs` plans are executing.
+    /// The repetition of a run that an overloaded host delayed. It starts only while fewer than `jobs` plans execute.
     Repetition { jobs: usize },
 }
 

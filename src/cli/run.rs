@@ -7,8 +7,8 @@ use crate::campaign::{Campaign, CampaignOptions};
 use chaos::targets::Targets;
 use std::io;
 
-/// `chaos shard`: runs one shard of a campaign as a job of a cluster. It exits with 0 after a violation too, because the cluster
-/// would otherwise count the job as failed.
+/// `chaos shard`: runs one shard of a campaign as a Slurm or Kubernetes job. It exits with 0 after a violation too,
+/// because the job would otherwise count as failed.
 pub(super) fn shard(args: &ShardArgs, targets: &Targets) -> Result<ExitCode, Failure> {
     let campaign = Campaign::shard(&args.campaign, args.shard, targets)?;
     Ok(match ExitCode::of(&campaign.run(targets, None)?) {
@@ -17,8 +17,8 @@ pub(super) fn shard(args: &ShardArgs, targets: &Targets) -> Result<ExitCode, Fai
     })
 }
 
-/// `chaos pod`: runs a shard in a Kubernetes pod, or serves one request of the submitting machine to that pod, such as for its
-/// results.
+/// `chaos pod`: runs a shard in a Kubernetes pod. With `errand`, it instead serves one request from the machine that
+/// started the campaign, such as to send back the results.
 pub(super) fn pod(args: &PodArgs) -> Result<ExitCode, Failure> {
     if let Some(errand) = &args.errand {
         errand.run(&args.folder, io::stdin().lock(), io::stdout().lock()).unavailable()?;

@@ -1,4 +1,4 @@
-//! What has changed since a failure, and whether that can be its fix.
+//! Finds the files and target settings that have changed since a failure, and decides whether they can be its fix.
 
 use super::origin;
 use super::sources::{Edit, Root, Sources, Toolchain, is_elf, modified};
@@ -14,28 +14,28 @@ use std::path::{Path, PathBuf};
 
 pub const NOTHING_CHANGED: &str = "nothing has changed since the failure";
 
-/// What an exact run has opened. Other runs do not record that.
+/// The files that a deterministic run opened. Runs in other modes do not record them.
 #[derive(Default)]
 pub struct Inputs {
     pub opened: Vec<PathBuf>,
-    /// Those whose content differs now.
+    /// The opened files whose content has changed since the run.
     pub changed: Vec<PathBuf>,
 }
 
 pub struct Changes {
-    /// The keys of the target that differ, as a plan names them.
+    /// The settings of the system under test that have changed, by their keys in `plan.json`.
     keys: BTreeSet<String>,
     files: BTreeMap<PathBuf, Edit>,
     /// None if the project is too large to record.
     sources: Option<Sources>,
-    /// What the failing run opened, and what the present commands name.
+    /// The files that the failing run opened, and the files that the target's present commands name.
     used: BTreeSet<PathBuf>,
     /// The test programs that `go test` or `cargo test` has just built.
     rebuilt: BTreeSet<PathBuf>,
 }
 
 impl Changes {
-    /// `folder` has the run that failed with the target `saved`.
+    /// Compares the present target and files with those of the failed run in `folder`, whose target was `saved`.
     pub fn since(
         folder: &Path,
         (saved, present): (&TargetPlan, &TargetPlan),
@@ -45,7 +45,7 @@ impl Changes {
         let (root, sources) = (Root::find(), Sources::scan(present, targets, None));
         let mut files = sources.as_ref().map_or_default(|now| now.edits_since(folder));
         let opened: BTreeSet<_> = inputs.opened.iter().map(|path| root.name(path)).collect();
-        // These are known by their content, so a build that changes nothing does not count.
+        // Files that the run opened are compared by content below, so a rebuild with identical output is no change.
         files.retain(|path, _| !opened.contains(path));
         for path in &inputs.changed {
             if !path.iter().any(|part| part == "__pycache__") {
@@ -56,7 +56,7 @@ impl Changes {
         let named = root.named_by(origin::commands(present));
         let mut rebuilt = BTreeSet::new();
         for test in [saved, present].into_iter().filter_map(built_test) {
-            // Go's programs are in the cache of chaos, and Cargo's in the project.
+            // Go's test programs are in the cache of chaos (an absolute path), and Cargo's are in the project.
             let is_cargo = test.built_by[0].ends_with("cargo");
             rebuilt.extend(root.named_by([&test.run]).into_iter().filter(|path| {
                 path.is_absolute() || (is_cargo && Toolchain::of_program(path).is_some())
@@ -74,7 +74,7 @@ impl Changes {
         if built_test(present).is_none() && keys.remove(TEST) {
             keys.insert("test.run".to_owned());
         }
-        // A new word of a command is reported with its key. It need not mean a program in `PATH`, as in `--fsync yes`.
+        // A word added to a command is not reported as a new file: `yes` in `--fsync yes` is not `/usr/bin/yes`.
         let named_before = root.named_by(origin::commands(saved));
         for path in named.difference(&named_before).filter(|path| path.is_absolute()) {
             files.remove(path);
@@ -82,7 +82,7 @@ impl Changes {
         Changes { keys, files, sources, used: &opened | &named, rebuilt }
     }
 
-    /// Each as a clause.
+    /// Describes each change as a clause for the user, such as "`main.go` changed".
     pub fn all(&self) -> Vec<String> {
         let mut all = Vec::new();
         for key in self.keys.iter().filter(|key| ![TEST, IMAGES].contains(&key.as_str())) {
@@ -114,7 +114,7 @@ impl Changes {
         let has_other_programs = self.keys.contains(TEST)
             || self.files.keys().any(|path| Toolchain::of_program(path).is_some());
         if self.keys.is_empty() && self.files.is_empty() {
-            // Without a list of its inputs or of its files, nothing is known about a run.
+            // "Nothing changed" can be claimed only if the project was scanned, or the run used some of its files.
             let is_known =
                 self.sources.is_some() || self.used.iter().any(|path| path.is_relative());
             is_known.then(|| NOTHING_CHANGED.to_owned())
@@ -132,11 +132,11 @@ impl Changes {
         }
     }
 
-    /// The programs of the project that are older than an edit of their language, each with the newest source.
-    /// `was_built` says that a build command has just run.
+    /// The project's compiled programs that are older than an edited source file of their toolchain, each with the
+    /// newest such file. `was_built` says that a build command has just run.
     #[cfg_attr(not(backend), expect(dead_code, reason = "only real processes run such programs"))]
     pub fn stale_programs(&self, was_built: bool) -> Vec<(&Path, &Path)> {
-        // A run that reads a source compiles or interprets it.
+        // A source file that the run opened is compiled or interpreted during the run, so it needs no rebuild.
         let is_compiled = |path: &&PathBuf| !self.used.contains(*path);
         let edited: BTreeSet<_> = self
             .files
@@ -164,8 +164,8 @@ impl Changes {
         stale
     }
 
-    /// Whether a build has put the edits into other programs, because they do not concern this one. Compilers write the
-    /// names of a program's sources into it.
+    /// Whether the build skipped `program` because the edits do not concern it: another program was rebuilt, and
+    /// `program` lacks the names of the edited files, which compilers embed.
     fn is_left_alone(&self, program: &Path, newest: &Path) -> bool {
         let has_edit = |other: &PathBuf| {
             let is_program = self.rebuilt.contains(other) || Toolchain::of_program(other).is_some();
@@ -182,16 +182,16 @@ impl Changes {
     }
 }
 
-/// The keys of a plan's target that a build changes.
+/// The keys in a plan's target for the test programs and the container images. A rebuild changes their values.
 const TEST: &str = "test";
 const IMAGES: &str = "pinned";
 
-/// None unless chaos builds the test programs.
+/// The target's test command, if chaos builds its programs with `go test` or `cargo test`.
 fn built_test(target: &TargetPlan) -> Option<&TestPlan> {
     target.server()?.test.as_ref().filter(|test| !test.built_by.is_empty())
 }
 
-/// Go compiles such a file only into a test program.
+/// Go compiles a `_test.go` file only into a test program.
 fn is_go_test(path: &Path) -> bool {
     path.to_string_lossy().ends_with("_test.go")
 }
@@ -201,7 +201,7 @@ fn keys(target: &TargetPlan, root: &Root) -> Map<String, Value> {
     if let Some(Value::Object(of_server)) = keys.remove("server") {
         keys.extend(of_server);
     }
-    // The rest of such a line has what the tool took from the shell, such as `PATH`.
+    // Only the programs in the test command are compared. The rest includes the shell's environment, such as `PATH`.
     if let Some(test) = built_test(target) {
         let programs = origin::words(&test.run).filter(|word| is_elf(Path::new(word)));
         let programs =

@@ -1,4 +1,4 @@
-//! The options for the machines of exact runs.
+//! The options for the virtual machine of deterministic runs (`--exact`): its date, its CPUs, and what is randomized.
 
 use chaos::plan::{Date, Dimension, Machine, Plan};
 use clap::builder::{
@@ -58,13 +58,13 @@ impl MachineOptions {
         *self == MachineOptions::default()
     }
 
-    /// Whether the user has asked for something that only an exact run can do.
+    /// Whether the user has given an option that needs deterministic mode (`--exact`).
     pub fn needs_exact(&self) -> bool {
         self.vary_first || self.date.is_some() || self.cpus.is_some() || self.coverage.is_some()
     }
 
-    /// The start of an ordinary run. A user's files and certificates must not be from its future. Without those it
-    /// is fixed, so that a seed gives the same run on any day.
+    /// The date at which a run starts unless its clock is randomized. It is the next noon if the target has user files,
+    /// so that no file or certificate is from the future. Otherwise it is fixed, so that a seed reproduces on any day.
     pub fn first_date(&self, has_user_files: bool) -> Date {
         let now = || {
             let now = jiff::ZonedDateTime::now();
@@ -75,7 +75,7 @@ impl MachineOptions {
             .unwrap_or_else(|| if has_user_files { now() } else { Date::UNNAMED }.next_noon())
     }
 
-    /// Gives a plan the machine for its number in a campaign.
+    /// Gives a plan its virtual machine settings. They are randomized, except by default in a campaign's first run.
     pub fn assign(&self, plan: Plan, number: u64) -> Plan {
         let start = self.first_date(plan.target.has_user_files());
         let machine = match number == 0 && !self.vary_first {
@@ -85,7 +85,8 @@ impl MachineOptions {
         self.apply(plan.on(machine))
     }
 
-    /// Gives a regression its saved machine. A date that has passed is replaced by a later one of its kind.
+    /// Gives a saved failure its saved virtual machine settings. If the target has user files, a start date in the past
+    /// is replaced, by a random date if the saved one was random.
     pub fn restore(&self, plan: Plan, saved: Option<&Machine>) -> Plan {
         let mut machine = saved.cloned().unwrap_or_else(|| Machine::of(&plan));
         let first = self.first_date(true);
@@ -97,7 +98,7 @@ impl MachineOptions {
         self.apply(plan.on(machine))
     }
 
-    /// Changes the machine of a plan as far as the options say anything.
+    /// Overrides the virtual machine settings of a plan with those that the command line states.
     pub fn apply(&self, plan: Plan) -> Plan {
         let saved = Machine::of(&plan);
         let mut machine = saved.without(&self.no_vary);
@@ -115,7 +116,7 @@ impl MachineOptions {
         }
     }
 
-    /// The options with which a workload and a seed get the machine of this plan.
+    /// The options that `chaos replay WORKLOAD --seed N` needs to get the virtual machine settings of this plan.
     pub fn of_replay(&self, plan: &Plan) -> MachineOptions {
         let Some(machine) = &plan.exact.machine else { return MachineOptions::default() };
         let is_implied = self.date.is_some()
@@ -124,7 +125,7 @@ impl MachineOptions {
         let dates_from = (!is_implied).then_some(machine.ordinary_start);
         let mut options =
             MachineOptions { vary_first: !machine.is_ordinary(), dates_from, ..self.clone() };
-        // It has shared the date of the first run.
+        // A run that shared the first run's boot has that run's date, not the date that its own seed would sample.
         let sampled = Machine::varied(plan, machine.ordinary_start).start;
         if options.vary_first && self.date.is_none() && sampled != machine.start {
             options.no_vary.push(Dimension::Clock);
@@ -133,7 +134,7 @@ impl MachineOptions {
     }
 }
 
-/// As words of a command line, each after a space.
+/// Formats the options as words of a command line, each after a space.
 impl fmt::Display for MachineOptions {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.vary_first {
@@ -142,7 +143,7 @@ impl fmt::Display for MachineOptions {
         for (_, name, _) in DIMENSIONS.iter().filter(|(it, ..)| self.no_vary.contains(it)) {
             write!(f, " --no-vary {name}")?;
         }
-        // Only the agent in Python changes a run.
+        // A replay needs `--coverage` only for Python, where the injected coverage agent changes the execution.
         match (self.coverage.as_deref(), &self.python_coverage) {
             (Some([]), Some(_)) => f.write_str(" --coverage")?,
             (Some(paths), Some(_)) => {

@@ -1,5 +1,4 @@
-//! The options of `chaos run`. The campaign runs by them, and `campaign.json` keeps them, so that it
-//! can be resumed and its shards merged.
+//! The options of `chaos run`. `campaign.json` stores them, so that a campaign can be resumed and its shards merged.
 
 use super::machine::MachineOptions;
 use super::order::Shard;
@@ -13,7 +12,7 @@ use std::num::{NonZeroU64, NonZeroUsize};
 use std::path::PathBuf;
 use std::str::FromStr;
 
-/// The options that cannot be given with `--resume`: the campaign's folder has them.
+/// The options that cannot be given with `--resume`, because the campaign's folder already stores their values.
 const FIXED: [&str; 29] = [
     "without",
     "tests",
@@ -141,7 +140,7 @@ pub struct CampaignOptions {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum RunCount {
-    /// Until the search has tried everything once.
+    /// `-n auto`: runs continue until the search has tried each of its fault scenarios once.
     Auto,
     #[serde(untagged)]
     Fixed(NonZeroU64),
@@ -159,7 +158,7 @@ impl FromStr for RunCount {
 }
 
 impl CampaignOptions {
-    /// The runs of each workload. None if the search, the time or a failure ends the campaign.
+    /// The number of runs per workload. None if `-n auto`, `--budget` or `--until-fail` decides when the campaign ends.
     pub fn fixed_runs(&self) -> Option<u64> {
         match self.runs {
             Some(RunCount::Fixed(runs)) => Some(runs.get()),
@@ -172,7 +171,7 @@ impl CampaignOptions {
         self.runs == Some(RunCount::Auto)
     }
 
-    /// A flag that needs a number of runs instead of `auto`.
+    /// With `-n auto`, the first given flag that needs a fixed number of runs instead.
     pub fn conflict_with_auto(&self) -> Option<&'static str> {
         let flags = [
             (self.random, "--random"),
@@ -183,7 +182,7 @@ impl CampaignOptions {
         flags.into_iter().find(|(is_given, _)| *is_given && self.is_auto()).map(|(_, flag)| flag)
     }
 
-    /// Whether a flag adds a key to the workloads, so that their files and a seed do not give a run's plan.
+    /// Whether `--tests` or `--without` modifies the workloads, so that their files and a seed do not reproduce a plan.
     pub fn changes_target(&self) -> bool {
         self.tests.is_some() || !self.without.is_empty()
     }
@@ -252,7 +251,7 @@ pub enum IsolationOption {
 }
 
 impl WorldOptions {
-    /// The world that the flags name.
+    /// The execution mode that `--sim` and `--exact` select.
     pub fn kind(&self) -> WorldKind {
         match (self.sim, self.exact) {
             (true, _) => WorldKind::Sim,

@@ -1,30 +1,29 @@
-//! The order of a campaign's runs. All shards together have the same turns as the whole campaign.
+//! The order of a campaign's runs. All shards together execute the same runs as the unsharded campaign would.
 
 use std::collections::BTreeSet;
 use std::fmt;
 use std::str::FromStr;
 
-/// Fewer runs only try a workload out, so they get no controls and no list of situations.
+/// A campaign with fewer runs is a smoke test: it skips extra executions, such as the one that erases all nodes' data.
 pub const MIN_CAMPAIGN_RUNS: u64 = 3;
 
-/// A run of a campaign, before it starts.
+/// Identifies a run of a campaign by its workload and seed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Turn {
-    /// The place of its workload, from 0.
+    /// The index of the run's workload in the campaign.
     pub workload: usize,
-    /// The distance of its seed from the campaign's first seed.
+    /// The run's seed minus the campaign's first seed.
     pub number: u64,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Order {
-    /// The number of workloads.
     pub workloads: usize,
-    /// The runs of each workload, in all shards together. None means unlimited.
+    /// The number of runs per workload, in all shards together. None means unlimited.
     pub runs: Option<u64>,
     /// Whether the workloads run one after another instead of taking turns.
     pub sequential: bool,
-    /// These runs come first, and are not repeated later.
+    /// The runs of failures saved in `regressions.jsonl`. They come first, and are not repeated later.
     pub first: Vec<Turn>,
     pub shard: Shard,
     /// The runs that an interrupted campaign has finished.
@@ -40,14 +39,14 @@ impl Order {
         Box::new(first.into_iter().chain(others).filter(move |turn| !done.contains(turn)))
     }
 
-    /// Whether a run is one of its own, finished or not.
+    /// Whether a run, finished or not, belongs to this shard of the campaign.
     pub fn contains(&self, turn: Turn) -> bool {
         turn.workload < self.workloads
             && self.shard.has(turn.number)
             && (self.runs.is_none_or(|runs| turn.number < runs) || self.first.contains(&turn))
     }
 
-    /// The first runs, without duplicates and runs of other shards.
+    /// The runs of saved failures, without duplicates and without the runs of other shards.
     fn first(&self) -> Vec<Turn> {
         let mut known = BTreeSet::new();
         let own = |turn: &&Turn| self.shard.has(turn.number) && known.insert(**turn);
@@ -107,7 +106,7 @@ impl Shard {
         self.of
     }
 
-    /// The number of its run at this position.
+    /// The campaign-wide number of the run that this shard executes at `position`, counted from 0.
     pub fn number(self, position: u64) -> u64 {
         self.index + position * self.of
     }
@@ -116,7 +115,6 @@ impl Shard {
         number % self.of == self.index
     }
 
-    /// All shards of a campaign.
     pub fn all(of: u64) -> impl Iterator<Item = Shard> {
         (0..of).map(move |index| Shard { index, of })
     }

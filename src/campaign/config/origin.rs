@@ -1,4 +1,4 @@
-//! The folder in which a saved run or campaign began. The commands of a user's server name their files from there.
+//! The *origin*: the working directory in which a saved run or campaign began. The user's commands are relative to it.
 
 use crate::campaign::failure::{Blame, Failure};
 use crate::output::print_error;
@@ -9,7 +9,7 @@ use chaos::workload::Workload;
 use std::env;
 use std::path::{Path, PathBuf, absolute};
 
-/// The working directory, if a workload has commands of the user's.
+/// The working directory, if a workload runs commands that the user wrote, which may have relative paths.
 pub fn here(workloads: &[Workload]) -> Option<String> {
     let is_needed = workloads
         .iter()
@@ -17,15 +17,15 @@ pub fn here(workloads: &[Workload]) -> Option<String> {
     env::current_dir().ok().filter(|_| is_needed).map(|here| here.display().to_string())
 }
 
-/// The origin of a campaign that does not record it: where the relative path `out` leads to its folder.
+/// Infers a campaign's original working directory: the one from which the relative path `out` leads to `folder`.
 pub fn above(folder: &Path, out: &Path) -> Option<PathBuf> {
     let folder =
         folder.canonicalize().ok().filter(|folder| out.is_relative() && folder.ends_with(out))?;
     folder.ancestors().nth(out.components().count()).map(Path::to_owned)
 }
 
-/// Goes to the origin of a campaign whose folder is still at `out`, as seen from there. One that was moved or copied
-/// may have taken its project along.
+/// Changes to `origin`, the directory where a campaign began, if its `folder` is still at `origin/out`. A campaign that
+/// was moved or copied may have been moved with its project, whose files it should then use.
 pub fn return_to(origin: &Path, out: &Path, folder: &mut PathBuf) -> Result<(), Failure> {
     let is_in_place = origin.join(out).canonicalize().ok() == folder.canonicalize().ok();
     if is_in_place && is_elsewhere(origin) { change_to(origin, &mut [folder]) } else { Ok(()) }
@@ -48,7 +48,7 @@ fn has_commands(target: &TargetPlan) -> bool {
     target.has_user_files()
 }
 
-/// Goes to the origin of a saved run, if necessary. `run` and `out` keep their meaning.
+/// Changes to the directory where a saved run began, if its commands need that. `run` and `out` then become absolute.
 pub fn enter(run: &mut PathBuf, out: &mut PathBuf) -> Result<(), Failure> {
     let (Some(origin), Ok(plan)) = (read_origin(run), read_plan(&run.join("plan.json"))) else {
         return Ok(());
@@ -60,7 +60,7 @@ pub fn enter(run: &mut PathBuf, out: &mut PathBuf) -> Result<(), Failure> {
     go_to(&origin, &[&plan.target], &Vec::from_iter(of_faults), &mut [run, out])
 }
 
-/// Goes to the origin of a campaign, if its targets have commands and need it. The paths keep their meaning.
+/// Changes to the directory where a campaign began, if its targets' commands need that. `paths` then become absolute.
 pub fn enter_for(
     origin: Option<&Path>,
     targets: &[&TargetPlan],
@@ -84,8 +84,8 @@ pub(super) fn words(command: &str) -> impl Iterator<Item = &str> {
     command.split([' ', '\n', '=', ';', '"', '\''])
 }
 
-/// Goes to the origin if it has files of the targets' commands that are not here. So a project that was moved
-/// or copied runs its own files.
+/// Changes to `origin`, the directory where a run began, if the commands name files that exist there but not in the
+/// working directory. So a project that was moved or copied runs its own files.
 fn go_to(
     origin: &Path,
     targets: &[&TargetPlan],
@@ -94,7 +94,7 @@ fn go_to(
 ) -> Result<(), Failure> {
     let commands = targets.iter().flat_map(|target| commands(target));
     let words = commands.chain(of_faults.iter().copied()).flat_map(|command| words(command));
-    // Commands such as `npm start` name no file.
+    // Commands such as `npm start` name no file, so the project's manifest is looked for too.
     let words = words.chain(["package.json", "Cargo.toml", "go.mod", "pyproject.toml", "Makefile"]);
     let known: Vec<&str> = words
         .filter(|it| it.len() > 2 && !it.starts_with('/') && origin.join(it).exists())
@@ -106,7 +106,7 @@ fn go_to(
     if is_here { Ok(()) } else { change_to(origin, paths) }
 }
 
-/// Changes the working directory. The paths keep their meaning.
+/// Changes the working directory, after making `paths` absolute so that they still name the same files.
 pub fn change_to(origin: &Path, paths: &mut [&mut PathBuf]) -> Result<(), Failure> {
     for path in paths {
         **path = absolute(&**path).usage()?;

@@ -22,8 +22,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::{fs, io};
 
-/// The saved failures that a campaign can repeat: those of its workloads, world and mutant. A workload
-/// gets a diagnostic for those of other worlds.
+/// The failures in `regressions.jsonl` that a campaign can replay: those with its workloads, execution mode and mutant
+/// (deliberate bug). A workload gets a diagnostic about its failures that were saved in other modes.
 pub fn known(
     saved: &SavedOptions,
     workloads: &mut [Workload],
@@ -71,7 +71,7 @@ pub fn known(
     Ok(known)
 }
 
-/// Whether a workload of this name comes with chaos, or is beside this file.
+/// Whether a workload of this name is built into chaos, or is in the same folder as the file `regressions`.
 fn is_defined(name: &str, regressions: &Path) -> bool {
     let stated = |file: &Path| {
         let text = WorkloadText::read(file.to_owned()).ok()?.text;
@@ -89,7 +89,7 @@ fn is_defined(name: &str, regressions: &Path) -> bool {
             .any(|it| defines(it.path()))
 }
 
-/// None if the workload has changed too much. A stored plan gets the workload's present programs and checks.
+/// The plan of a saved failure, with the workload's present programs and checks. None if the two are incompatible.
 pub fn plan(saved: &Regression, workload: &Workload) -> Option<Plan> {
     let Some(stored) = &saved.stored else {
         return draw::saved_plan(workload, saved.seed, &saved.plan);
@@ -118,12 +118,12 @@ pub fn plan(saved: &Regression, workload: &Workload) -> Option<Plan> {
     Some(plan)
 }
 
-/// The target of `new`, which is a plan of the present workload, for an old plan. None if that does not fit it.
+/// The target with which to replay `old`, taken from `new`, a plan of the present workload. None if they do not match.
 pub(super) fn present_target(old: &Plan, new: &Plan, workload: &Workload) -> Option<TargetPlan> {
     let has_roles = new.target.server().is_some_and(|it| !it.roles.is_empty());
     let fits = (&old.target.name, &old.oracle.model) == (&new.target.name, &new.oracle.model)
         && (!has_roles || old.nodes == new.nodes);
-    // Shrinking changes the seed, which would sample other options and another variant.
+    // Sampled options keep their old values: shrinking may have changed the seed, so `new` may have sampled others.
     let mut options = old.target.options.clone();
     if workload.variants.is_empty() {
         let is_sampled = |name: &String| {
@@ -136,12 +136,12 @@ pub(super) fn present_target(old: &Plan, new: &Plan, workload: &Workload) -> Opt
     fits.then(|| TargetPlan { options, ..new.target.clone() })
 }
 
-/// The same for the run in which it was found, if that is stored too.
+/// Like `plan`, but for the unshrunk run in which the failure was found, if its plan is stored too.
 pub fn original(saved: &Regression, workload: &Workload) -> Option<Plan> {
     plan(&Regression { stored: Some(saved.original.clone()?), ..saved.clone() }, workload)
 }
 
-/// Adds the failure of any plan to those of a workload. Returns their file.
+/// Saves a failing plan in the `regressions.jsonl` of a workload, and returns the path of that file.
 pub fn keep(
     plan: &Plan,
     (failure, finding): (&finding::Failure, SavedFinding),
@@ -180,7 +180,7 @@ pub fn keep(
     Ok(path)
 }
 
-/// The file for the failures of a workload. One that comes with the program has no folder.
+/// The `regressions.jsonl` next to a workload file. For a built-in workload, it is in the working directory.
 fn beside(workload: &Path) -> PathBuf {
     match workload.parent().is_some_and(Path::is_dir) {
         true => workload.with_file_name(REGRESSIONS),
@@ -190,14 +190,13 @@ fn beside(workload: &Path) -> PathBuf {
 
 /// Saves new failures when a campaign is over.
 pub struct RegressionSink {
-    /// The file for each workload.
+    /// The `regressions.jsonl` of each workload, by the workload's name.
     files: BTreeMap<String, PathBuf>,
     world: WorldKind,
     mutant: Option<String>,
 }
 
 impl RegressionSink {
-    /// `workloads` are names with their files.
     pub fn new(workloads: BTreeMap<String, PathBuf>, options: &CampaignOptions) -> RegressionSink {
         let files = workloads.into_iter().map(|(name, file)| (name, beside(&file))).collect();
         RegressionSink { files, world: options.world.kind(), mutant: options.mutant.clone() }
@@ -225,7 +224,7 @@ impl Sink for RegressionSink {
                     }
                     (Some(plan), _) => regression.storing(plan.clone()),
                     (None, Some(folder)) => regression.storing(read(folder)?),
-                    // That it has no folder was reported already.
+                    // The failing run could not be saved, and that error was reported already.
                     (None, None) => continue,
                 };
             if let Some(path) = self.files.get(&regression.workload) {
@@ -235,7 +234,7 @@ impl Sink for RegressionSink {
         for (path, mut found) in found {
             let commit = commit(path.parent().unwrap_or(Path::new(".")));
             found.iter_mut().for_each(|own| own.commit.clone_from(&commit));
-            // Read it again: another campaign may have changed it.
+            // The file is read again, because another campaign may have changed it in the meantime.
             let known = read_regressions(path).map_err(io::Error::other)?;
             let all = end.merge_regressions(&known, found);
             if all != known {
@@ -259,7 +258,7 @@ fn commit(folder: &Path) -> Option<String> {
         Some(String::from_utf8_lossy(&output.stdout).trim().to_owned())
     };
     let commit = ask(&["rev-parse", "--short=12", "HEAD"]).filter(|commit| !commit.is_empty())?;
-    // Saved failures do not change the system under test.
+    // A modified `regressions.jsonl` does not make the commit dirty: it is no part of the system under test.
     let others = format!(":(top,exclude,glob)**/{REGRESSIONS}");
     let status = ["status", "--porcelain", "--untracked-files=no", "--", ":(top)", &others];
     let clean = ask(&status).is_some_and(|changes| changes.is_empty());

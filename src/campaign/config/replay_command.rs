@@ -11,10 +11,10 @@ use std::path::Path;
 pub struct ReplayCommand<'a> {
     /// A run's folder, a plan or a workload.
     pub what: &'a Path,
-    /// The mutant, seed and program arguments belong to a workload; a plan contains its own.
+    /// `mutant`, `seed` and `node_args` are set only if `what` is a workload, because a saved plan contains them.
     pub mutant: Option<&'a str>,
     pub seed: Option<u64>,
-    /// Only if the run shared the boot of another seed.
+    /// The seed of the cluster's startup, if a deterministic run started from the snapshot of a run with another seed.
     pub boot: Option<u64>,
     pub machine: Option<&'a MachineOptions>,
     pub node_args: &'a [String],

@@ -1,4 +1,4 @@
-//! The first seed of a campaign for which the user names none.
+//! Chooses the first seed of a campaign that has no `--seed`.
 
 use chaos::plan::Moment;
 use chaos::workload::{Workload, draw};
@@ -11,7 +11,7 @@ pub fn random_seed() -> u64 {
     chaos_node::Rng::new(nanos ^ u64::from(std::process::id())).below(1_000_000_000) * 1000
 }
 
-/// A seed from `first` on whose faults take effect, for a single run. Many seeds turn most faults off.
+/// Picks a seed from `first` on whose plan has most kinds of fault, for a single run. Many seeds turn most faults off.
 pub fn eventful_seed(workloads: &[Workload], first: u64) -> u64 {
     const TRIES: u64 = 200;
     let random = Vec::from_iter(workloads.iter().filter(|workload| workload.script.is_empty()));
@@ -27,8 +27,8 @@ pub fn eventful_seed(workloads: &[Workload], first: u64) -> u64 {
     best.1
 }
 
-/// The number of kinds of fault that a plan lacks. It is worse to lack a restart, and worst if all faults wait for an
-/// event, which may never come.
+/// A penalty for a seed: the number of the workload's kinds of fault that its plan lacks. The penalty is higher if no
+/// node is certain to be killed, and highest if every fault waits for a trigger event, which may never come.
 fn shortfall(workload: &Workload, seed: u64) -> usize {
     let (plan, all) = (draw::plan(workload, seed), workload.fault_names());
     let kinds: BTreeSet<_> = plan.faults().iter().map(|planned| planned.fault.kind()).collect();

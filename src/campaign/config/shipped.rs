@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-/// Names, such as `raft-kv` and `maelstrom/echo`, with their texts.
+/// The name of each built-in workload, such as `raft-kv` or `maelstrom/echo`, with its YAML text.
 pub const ALL: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/workloads.rs"));
 
 /// The name that a path stands for: `raft-kv`, also for `workloads/raft-kv.yaml`.
@@ -11,12 +11,11 @@ pub fn name(path: &Path) -> &str {
     text.strip_prefix("workloads/").map_or(text, |name| name.trim_end_matches(".yaml"))
 }
 
-/// The text of a workload.
 pub fn text(path: &Path) -> Option<&'static str> {
     ALL.iter().find(|(own, _)| *own == name(path)).map(|(_, text)| *text)
 }
 
-/// The workloads of a folder, such as `raft`.
+/// The names of the built-in workloads in a folder such as `raft`.
 pub fn below(path: &Path) -> impl Iterator<Item = &'static str> {
     let is_below =
         move |own: &&str| own.split_once('/').is_some_and(|(folder, _)| folder == name(path));

@@ -17,7 +17,7 @@ pub enum Source {
     Search(Vec<Workload>),
     /// All runs repeat one plan.
     Replay(Box<Plan>),
-    /// The first run repeats the counterexample, and the others get new plans.
+    /// Verifies a fix: the first run replays the counterexample, and the others get new plans.
     Verification(Box<Plan>, Box<Surroundings>),
 }
 
@@ -31,7 +31,7 @@ fn fault_names(workload: &Workload, options: &CampaignOptions) -> BTreeSet<Strin
     names
 }
 
-/// The only workload of a replay. It expects no violation, because a replay asks whether one reproduces.
+/// Describes a replayed plan as a workload, for reports. It has no `expect`, so a reproduced violation is a failure.
 fn replayed(plan: &Plan) -> WorkloadStart {
     WorkloadStart {
         name: plan.id.workload.clone(),
@@ -73,7 +73,7 @@ impl Source {
                     test: own.target.is_test(),
                     diagnostics: own.diagnostics.clone(),
                     unchecked: chaos::workload::unchecked(own),
-                    // Only reactions can refute such a gap, and the simulator counts none.
+                    // A warning such as "no failover was tested" needs failover counts, which the simulator lacks.
                     possible_gaps: match own.sampling.counts_reactions()
                         && !options.world.kind().is_quick()
                     {
@@ -130,7 +130,7 @@ impl Source {
         }
     }
 
-    /// The search that follows the counterexample in a verification.
+    /// When a fix is verified, the new randomized runs that follow the replay of the counterexample.
     pub fn new_runs(&self) -> Option<&NewRuns> {
         match self {
             Source::Verification(_, surroundings) => surroundings.search.as_ref(),

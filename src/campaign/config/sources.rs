@@ -22,15 +22,15 @@ use std::{env, iter};
 const FILE: &str = "sources.json";
 const MANIFESTS: [&str; 6] =
     ["go.mod", "Cargo.toml", "package.json", "pyproject.toml", "pom.xml", "Makefile"];
-/// A directory with one of these is a cache, a virtual environment, a campaign or a run.
+/// A directory with one of these files is not scanned: it is a cache, a virtual environment, or the results of chaos.
 const MARKERS: [&str; 4] = ["CACHEDIR.TAG", "pyvenv.cfg", "campaign.json", "verdict.json"];
-/// A larger file is identified by the time of its last modification, and is not read.
+/// A file with more bytes than this is not read: its modification time stands in for its hash.
 const LARGE: u64 = 256 << 10;
-/// A larger project is not recorded.
+/// No hashes are recorded for a project that exceeds either of these limits.
 const MAX_FILES: usize = 20_000;
 const MAX_BYTES: u64 = 200 << 20;
 
-/// Sources and the programs that a build makes of them.
+/// A family of languages. It relates source files to the programs that a build makes from them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Toolchain {
     Native,
@@ -50,7 +50,7 @@ impl Toolchain {
         })
     }
 
-    /// None unless this is a compiled program or library of the project.
+    /// The toolchain that built this file. None unless the file is a compiled program or library of the project.
     pub fn of_program(path: &Path) -> Option<Toolchain> {
         if path.is_absolute() || path.ancestors().any(is_ignored_name) {
             return None;
@@ -91,7 +91,7 @@ impl Root {
         Root { here, top }
     }
 
-    /// The name of a file: from the working directory if it is in the project, and otherwise absolute.
+    /// The path of a file: relative to the working directory if the file is in the project, and otherwise absolute.
     pub fn name(&self, path: &Path) -> PathBuf {
         let path = path.canonicalize().unwrap_or_else(|_| self.here.join(path));
         for (depth, above) in self.here.ancestors().enumerate() {
@@ -102,7 +102,7 @@ impl Root {
         path
     }
 
-    /// None if the project is too large.
+    /// The files of the project. None if the project is too large.
     fn files(&self) -> Option<BTreeMap<PathBuf, Metadata>> {
         let (mut files, mut pending) = (BTreeMap::new(), vec![self.top.clone()]);
         let (mut entries, mut bytes) = (0, 0);
@@ -151,7 +151,7 @@ fn is_ignored_name(path: &Path) -> bool {
     })
 }
 
-/// The hash of each file, by its [name](Root::name). It is None if the file changed while the campaign ran.
+/// The hash of each file, by its [name](Root::name). A file that changed while the campaign ran has None.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub struct Sources(BTreeMap<PathBuf, Option<String>>);
 
@@ -174,7 +174,7 @@ impl Sources {
         if target.has_user_files() {
             return Sources::of_project(target, began);
         }
-        // A protocol in Rust is compiled into this program.
+        // A built-in Rust protocol is compiled into the executable of chaos, so that is hashed too.
         let programs = platform::programs(target, targets).into_iter().chain(env::current_exe());
         Some(Sources::of(with_metadata(programs).collect(), began))
     }
@@ -201,7 +201,7 @@ impl Sources {
         Sources(hashes)
     }
 
-    /// One hash of a user's project and target, for a regression.
+    /// One hash of the user's project and target. A saved failure stores it, to detect later that nothing was changed.
     pub fn digest(target: &TargetPlan) -> Option<String> {
         let sources = target.has_user_files().then(|| Sources::of_project(target, None))??;
         let all = serde_json::to_vec(&(sources, target.server(), target.program())).ok()?;
@@ -216,11 +216,11 @@ impl Sources {
         self.0.keys()
     }
 
-    /// What differs from the files of the run in this folder.
+    /// The files that were changed, added or removed since the run in this folder was saved.
     pub fn edits_since(&self, folder: &Path) -> BTreeMap<PathBuf, Edit> {
         let mut edits = BTreeMap::new();
         let Ok(Sources(before)) = read_json(&folder.join(FILE)) else {
-            // Only a measured counterexample has the file. Without its hashes, the modification times decide.
+            // Only a counterexample whose failure rate was measured has `sources.json`. Else modification times decide.
             let saved = modified(&folder.join("plan.json"));
             let newer = self.paths().filter(|path| modified(path) > saved);
             return newer.map(|path| (path.clone(), Edit::Changed)).collect();
@@ -228,7 +228,7 @@ impl Sources {
         for (path, hash) in &self.0 {
             match before.get(path) {
                 None => edits.insert(path.clone(), Edit::Added),
-                // The campaign has tested what was built before it, and other such files are its output.
+                // Of the files modified during the campaign, sources count as edits. All others are its output.
                 Some(None) if Toolchain::of_source(path).is_none() => None,
                 Some(old) if old != hash => edits.insert(path.clone(), Edit::Changed),
                 Some(_) => None,

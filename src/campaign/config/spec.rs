@@ -20,7 +20,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::time::SystemTime;
 
-/// The number of new runs that a regression adds to its campaign if its own plan passes.
+/// The number of runs with fresh seeds that look for a saved failure again after its own plan has passed.
 const REGRESSION_SEEDS: u64 = 3;
 
 pub struct Spec {
@@ -30,7 +30,7 @@ pub struct Spec {
     pub files: Vec<PathBuf>,
     pub start: CampaignStart,
     pub order: Order,
-    /// By the index of a workload, how many of its first exact runs share one boot. Empty unless boot times were measured.
+    /// By workload index, how many deterministic runs start from one snapshot of the booted cluster, if measured.
     pub sharers: BTreeMap<usize, u64>,
     /// When the campaign began. The programs under test were built before this time.
     pub began: SystemTime,
@@ -45,7 +45,7 @@ impl Spec {
         let first = match self.options.seed {
             _ if !self.source.systems()[workload].has_containers() => None,
             Some(_) => Some(self.plan(Turn { workload, number: 0 })),
-            // A replay repeats its plan unchanged, so only the new runs of a verification watch their containers.
+            // Only a verification, not a replay, gets a fault-free run to see which containers exit by themselves.
             None => self.source.new_runs().map(|_| self.plan(Turn { workload, number: 1 })),
         };
         let start = &self.start.workloads[workload];
@@ -61,7 +61,7 @@ impl Spec {
         }
     }
 
-    /// The failure that a plan was saved for, with its title. In a verification, all plans test the same claim.
+    /// If this plan tests the fix of a saved failure, that failure's title and what must hold for it to count as fixed.
     pub fn claim(&self, plan: &Plan) -> Option<(String, Claim)> {
         match &self.source {
             Source::Search(workloads) => self.regression_claim(plan, workloads),
@@ -121,8 +121,8 @@ impl Spec {
         Some((title, claim))
     }
 
-    /// The plan that a run had, unless it could not be stored. Its boot comes from the record, because a resumed
-    /// campaign may assign boots differently.
+    /// The plan that a run had, unless it could not be stored. The seed of the cluster's startup comes from the run's
+    /// record, because a resumed campaign may assign those seeds differently.
     pub fn plan_of(&self, run: &RunRecord) -> Option<Plan> {
         if run.lineage.is_some() {
             return read_plan(&self.start.out.join(run.folder.as_ref()?).join("plan.json")).ok();
@@ -156,7 +156,7 @@ impl Spec {
             Source::Replay(plan) | Source::Verification(plan, _) => match self.source.searched() {
                 [workload] if turn.number > 0 => {
                     let id = self.start.seed.wrapping_add(turn.number);
-                    // No workload file and seed give this plan again. A lineage makes the campaign store it.
+                    // A workload file and a seed cannot reproduce this plan. `lineage` makes the campaign save it.
                     let lineage =
                         Some(Lineage { id, strategy: "new run".to_owned(), parent: None });
                     self.assign_boot(draw::plan(workload, id).with_lineage(lineage), turn)
@@ -166,9 +166,9 @@ impl Spec {
         }
     }
 
-    /// Measures how costly each workload's boot is, to decide how many exact runs share one. Every shard measures the campaign's
-    /// first seed, so all decide alike. Hosted Rust protocols boot at once, and all runs of a test share one boot, so those two
-    /// are not measured.
+    /// Measures how long each workload's cluster takes to boot, to decide how many deterministic runs start from one
+    /// snapshot of it. Every shard measures the campaign's first seed, so all decide alike. Rust protocols boot at
+    /// once, and all runs of a test command share one snapshot, so neither is measured.
     pub fn measure_boots(&mut self, world: &dyn World, interrupt: &Interrupt) {
         if !self.options.world.exact || self.order.runs == Some(1) {
             return;
@@ -202,7 +202,6 @@ impl Spec {
 }
 
 impl CampaignStart {
-    /// The place of a run in the campaign.
     pub(crate) fn turn(&self, workload: &str, seed: u64) -> Turn {
         Turn { workload: self.position(workload), number: seed.wrapping_sub(self.seed) }
     }

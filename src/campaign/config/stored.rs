@@ -24,7 +24,7 @@ pub struct SavedOptions {
     pub workloads: Vec<WorkloadText>,
     #[serde(default = "Sampling::first", skip_serializing_if = "Sampling::is_first")]
     pub sampling: Sampling,
-    /// Whether its plans may have overtime. The campaigns of older releases keep their deadlines.
+    /// Whether runs may wait beyond the `recovery` time, to tell slow from dead. False in campaigns of older releases.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub overtime: bool,
     /// The directory in which the user's commands were started, if the workloads have any.
@@ -46,7 +46,6 @@ impl SavedOptions {
         saved.with_context(|| format!("{}: recipe", folder.display())).usage()
     }
 
-    /// A search with these options, which starts with these regressions.
     pub fn search(&self, regressions: &[Tried]) -> Result<CampaignKind, Failure> {
         let recipe = Some(serde_json::to_value(self).usage()?);
         Ok(CampaignKind::Search { regressions: regressions.to_vec(), recipe })
@@ -70,12 +69,12 @@ impl SavedOptions {
         Ok(loaded)
     }
 
-    /// Remembers the Compose projects of the loaded workloads, so that they load without their files.
+    /// Stores each workload's Compose project, so that a Slurm or Kubernetes job can load it without the Compose files.
     pub fn keep_projects(&mut self, loaded: &[Workload], targets: &Targets) -> Result<(), Failure> {
         for (text, workload) in self.workloads.iter_mut().zip(loaded) {
             let compose = workload.target.server().and_then(|server| server.compose.clone());
             if let (Some(compose), None) = (compose, &text.project) {
-                // Its paths start at the working directory by now.
+                // The base path is empty, because loading made the Compose paths relative to the working directory.
                 let project = targets.project("", ComposePlan { published: Vec::new(), ..compose });
                 text.project = Some(project.map_err(|error| anyhow!(error.message)).usage()?);
             }
@@ -83,7 +82,7 @@ impl SavedOptions {
         Ok(())
     }
 
-    /// Gets the images of the loaded workloads, and remembers them.
+    /// Gets the workloads' container images, and stores their digest, so that resumed runs and shards use the same.
     pub fn pin(&mut self, loaded: &mut [Workload]) -> Result<(), Failure> {
         for (text, workload) in self.workloads.iter_mut().zip(loaded) {
             platform::complete(workload, &self.options.world, &self.options.out)?;
@@ -93,7 +92,7 @@ impl SavedOptions {
     }
 }
 
-/// The default of `random` in a recipe. Earlier releases had no search, so all their runs were random.
+/// The value of `random` if `campaign.json` lacks it. Earlier releases had no search, so all their runs were random.
 pub(super) fn was_random() -> bool {
     true
 }

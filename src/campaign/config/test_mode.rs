@@ -1,6 +1,6 @@
-//! Chooses the mode of test commands, so that it is the same under `chaos test` and in a workload with `test`.
+//! Chooses the execution mode for a user's test command, the same for `chaos test` and for a workload with `test`.
 //!
-//! In real time nothing is varied, so a pass says little. Tests therefore get exact runs if the machine has the kernel.
+//! In real time chaos does not vary the schedule, so tests run deterministically if the kernel for `--exact` is there.
 
 use super::options::{CampaignOptions, IsolationOption, WorldOptions};
 use crate::campaign::{Blame, Failure};
@@ -12,18 +12,18 @@ use chaos::world::WorldKind;
 #[cfg(backend)]
 use {super::workloads::from_file, chaos::targets::Targets, std::path::Path};
 
-/// A campaign has one mode, so other targets keep the tests beside them in real time. Only exact runs of a test can be shrunk.
+/// Selects deterministic mode only if all workloads are test commands, because a campaign has a single mode.
 pub fn choose(options: &mut CampaignOptions, workloads: &[Workload]) {
     if options.world.kind() == WorldKind::Processes
         && workloads.iter().all(|workload| workload.target.is_test())
     {
         options.world.exact = !asks_for_real_time(options) && platform::kernel_file().is_some();
-        // A regression needs the measurement that follows shrinking.
+        // Real-time tests cannot be shrunk, but `--keep-regressions` needs the failure rate that this step measures.
         options.no_shrink |= !options.world.exact && !options.keep_regressions;
     }
 }
 
-/// The same for `chaos replay` and `chaos shrink`, if they name a workload. They report an error in it later.
+/// Like `choose`, for a workload file given to `chaos replay` or `chaos shrink`. Errors in the file are reported later.
 #[cfg(backend)]
 pub fn choose_for_file(world: &mut WorldOptions, file: &Path, targets: &Targets) {
     let is_test = || from_file(file, targets).is_ok_and(|workload| workload.target.is_test());

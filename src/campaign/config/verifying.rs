@@ -1,4 +1,4 @@
-//! What a verification takes from the present workload, and what it tries after the counterexample.
+//! Prepares the verification of a fix: what it takes from the edited workload, and what runs after the counterexample.
 
 use super::changes::Changes;
 use super::options::{CampaignOptions, WorldOptions};
@@ -36,9 +36,9 @@ pub struct Surroundings {
     /// The other plans that have shown the failure, and a variant of the original run with more operations and data.
     pub originals: Vec<Plan>,
     pub search: Option<NewRuns>,
-    /// The trials that passed before the verification was interrupted.
+    /// The result of the re-executions that passed before the verification was interrupted.
     pub earlier: Verification,
-    /// What the workload file accepts now, except for the finding itself.
+    /// The known findings under `accept` in the present workload file, except for the finding being verified.
     pub accepted: BTreeMap<Id, String>,
     /// A diagnostic that names the changes of the workload file that the verification ignores.
     pub remark: Option<Diagnostic>,
@@ -50,7 +50,7 @@ pub struct Surroundings {
 /// The workload of a counterexample's campaign, with the `target` and the `accept` that its file has now. All other keys
 /// stay as they were stored, because a weaker workload is no fix.
 struct Merged {
-    /// The campaign's description, with only this workload.
+    /// The campaign's stored options, with only this workload.
     saved: SavedOptions,
     has_new_target: bool,
     accepted: BTreeMap<Id, String>,
@@ -148,15 +148,15 @@ pub fn with_present_target(
     Ok(plan)
 }
 
-/// The search of the campaign that found the failure, with only the faults that it needs.
+/// The randomized runs that look for a failure again after its fix: the original workload, with only the needed faults.
 pub struct NewRuns {
     pub workload: Workload,
-    /// The campaign's description, with only this workload.
+    /// The campaign's stored options, with only this workload.
     pub saved: SavedOptions,
     /// The number of new runs if the command line has no `-n`.
     pub default_count: u64,
-    /// Whether the new runs include the search's list of situations. They do if the failure was found in one, or needs long
-    /// values or many operations.
+    /// Whether the new runs work through the search's list of scenarios (fault, timing, load and data size). They do if
+    /// the failure was found in such a scenario, or needs long values or many operations.
     pub needs_list: bool,
 }
 
@@ -165,7 +165,7 @@ fn needs_list(counterexample: &Plan, originals: &[Plan]) -> bool {
         plan.load.max_value_size > 0
             || plan.id.lineage.as_ref().is_some_and(|lineage| lineage.strategy == search::LIST)
     };
-    // Half a fix may only raise the number of operations that the failure needs.
+    // An incomplete fix may only raise the number of operations that the failure needs.
     counterexample.operations().count() >= MIN_REPETITIONS
         || originals.iter().chain([counterexample]).any(is_listed)
 }
@@ -212,7 +212,7 @@ impl Surroundings {
                 // Simulations and tests are cheaper than clusters, and their failures are rarer.
                 WorldKind::Sim => 200,
                 _ if workload.target.is_test() => 30,
-                // The first runs have fault sequences, which soon find a failure that every schedule showed.
+                // The first runs are scripted fault sequences, which soon find a failure that reproduced every time.
                 _ if is_certain && !needs_list => search::MIN_RUNS / 2,
                 _ => search::MIN_RUNS,
             };
@@ -230,7 +230,7 @@ impl Surroundings {
         Ok(found)
     }
 
-    /// What the trials of the verification must show about the counterexample.
+    /// What the re-executions of the counterexample must show for its failure to count as fixed.
     pub fn claim(&self, counterexample: &Plan) -> Claim {
         Claim {
             signature: self.finding.signature(),
@@ -269,14 +269,14 @@ pub(super) fn use_programs(present: &Plan, plan: &mut Plan) {
     }
 }
 
-/// The I/O points of a counterexample, and of the run that was shrunk to it.
+/// The file writes and message sends at which faults could be injected in a counterexample and its unshrunk run.
 fn points_before(folder: &Path, workload: &Workload) -> Arc<dyn KnownPoints> {
     let runs = folder.ancestors().take(2).filter_map(|run| read_without_messages(run).ok());
     let reached = runs.flat_map(|run| MachineLog::of(&run.execution).points).collect();
     Arc::new(PointsBefore { workload: workload.clone(), reached })
 }
 
-/// The description of the campaign in this folder, with only this workload. A verification passes on that of its campaign.
+/// The stored options of the campaign in this folder, with only this workload. A verification has those of its search.
 fn description(folder: &Path, workload: &str) -> Result<Option<SavedOptions>, Failure> {
     let start = start_of(folder).usage()?;
     let recipe = match &start.kind {
@@ -293,7 +293,7 @@ fn description(folder: &Path, workload: &str) -> Result<Option<SavedOptions>, Fa
 /// Removes the faults that a finding does not need from the workload. If it needs none, all stay, because faults make races more
 /// likely.
 fn keep_needed_faults(workload: &mut Workload, finding: &Id) {
-    // A restart may have come from a power cut, if `kill` does not hit that node.
+    // If the finding needs a restart and `kill` cannot hit every node, other killing faults, such as power cuts, stay.
     let kills_any = !workload.target.has_roles()
         && workload.faults.iter().any(|source| source.kind == kill::KIND.name);
     let needs_any_restart = is_needed(kill::KIND.name, finding) && !kills_any;

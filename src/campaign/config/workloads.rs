@@ -26,10 +26,10 @@ const MAX_BYTES: u64 = 256 << 20;
 pub struct WorkloadText {
     pub file: PathBuf,
     pub text: String,
-    /// The manifest of its containers.
+    /// The digest of the manifest that pins the images, files and settings of the workload's containers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pinned: Option<String>,
-    /// Its Compose project, for the jobs of a cluster. They have neither its files nor its variables.
+    /// The workload's Compose project, for Slurm or Kubernetes jobs, which lack its files and environment variables.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub project: Option<Project>,
 }
@@ -41,7 +41,7 @@ impl WorkloadText {
         Ok(WorkloadText { text, file, pinned: None, project: None })
     }
 
-    /// Gives its target the keys that flags stand for. Those of `--without` add to its own.
+    /// Writes `--tests` and `--without` into the workload's `target`. `--without` adds to the list that the file has.
     pub fn apply(&mut self, options: &CampaignOptions) -> Result<(), Failure> {
         if !options.changes_target() {
             return Ok(());
@@ -127,7 +127,7 @@ impl WorkloadText {
     }
 }
 
-/// The words of a command line as a command for a shell. A single one may be a whole command.
+/// Joins arguments into a shell command. A single argument is not quoted, because it may be a whole command.
 fn command(words: &[String]) -> Option<String> {
     match words {
         [] => None,
@@ -146,12 +146,11 @@ pub fn file_name(name: &str) -> String {
     name.chars().enumerate().map(plain).collect()
 }
 
-/// Reads all workload files that are named.
 pub fn read(named: &[PathBuf]) -> Result<Vec<WorkloadText>, Failure> {
     files(named)?.into_iter().map(WorkloadText::read).collect()
 }
 
-/// The workload as it is written, perhaps without the command of its nodes.
+/// Loads a workload without the command line's overrides, so it may lack the command that starts its nodes.
 pub fn from_file(file: &Path, targets: &Targets) -> Result<Workload, Failure> {
     load(&file.to_string_lossy(), &WorkloadText::read(file.to_owned())?.text, targets).usage()
 }
@@ -180,7 +179,7 @@ pub fn plan(
         }
         let name = || file.display().to_string();
         let plan = saved_plan(&file).with_context(name).usage()?;
-        // The other files say in which mode the run failed, and how.
+        // A run's folder must be intact, because its other files say in which mode the run failed, and how.
         run_in(what)
             .map_err(|error| anyhow!("{error}. To use only the plan, name {}", name()))
             .usage()?;
@@ -225,7 +224,7 @@ fn text(path: &Path) -> anyhow::Result<String> {
     })
 }
 
-/// Reads a file that the user named. It may be a device by mistake.
+/// Reads a file up to a size limit, because the user may have named a device such as `/dev/zero`.
 fn bounded(path: &Path) -> anyhow::Result<String> {
     let mut text = String::new();
     let read = fs::File::open(path)?.take(MAX_BYTES + 1).read_to_string(&mut text)?;
@@ -235,7 +234,6 @@ fn bounded(path: &Path) -> anyhow::Result<String> {
     }
 }
 
-/// Rejects a mutant that the target does not have.
 pub fn check_mutant(mutant: &str, target: &str, targets: &Targets) -> Result<(), Failure> {
     let mutants = targets.find(target).map_or_default(|target| target.mutants());
     let known: Vec<&str> = mutants.iter().map(|mutant| mutant.name).collect();
@@ -283,7 +281,7 @@ fn stands_for(path: &Path) -> anyhow::Result<Vec<PathBuf>> {
     if path.is_dir() {
         let found = below(path)?;
         return match found.is_empty() {
-            // A folder `etcd` may hold anything.
+            // An unrelated folder named like a built-in workload, such as `etcd`, must not hide that workload.
             true if shipped::text(path).is_some() => Ok(vec![path.to_owned()]),
             true => Err(anyhow!("no workload in this folder: no file ends in .yaml")),
             false => Ok(found),

@@ -13,12 +13,12 @@ use chaos::world::WorldKind;
 use chaos_checker::Budget;
 use std::collections::BTreeSet;
 
-/// The maximum number of a workload's failures that are examined, shrunk or measured. The ids of the others may name needless faults.
+/// The maximum number of findings that are re-executed, shrunk or measured. The others' ids may name needless faults.
 pub(super) const MAX_FINDINGS: usize = 12;
 
 impl Examiner<'_> {
-    /// Runs a control with one client and no faults for each property that a workload has violated. If the control fails too,
-    /// the workload probably describes the server wrongly.
+    /// For each property that a workload has violated, executes a run with one client and no faults. If that run fails
+    /// too, the workload probably describes the server wrongly.
     pub fn run_controls(&self, results: &mut Results) {
         let (start, controls) = (&self.spec.start, results.so_far().controls.iter());
         let mut seen: BTreeSet<_> =
@@ -65,8 +65,8 @@ impl Examiner<'_> {
         }
     }
 
-    /// Looks for a second bug behind a known finding. A failure that was attributed to the finding, but had further faults, is
-    /// repeated with only those faults.
+    /// Looks for a second bug behind a finding. If a failure was attributed to a finding that needs a kill, but its run
+    /// also had a partition, the run is repeated with only the partition.
     fn find_hidden_causes(&self, workload: &WorkloadStart, results: &mut Results) {
         for _ in 0..MAX_FINDINGS {
             let (Some((mut subject, kept)), false) =
@@ -111,8 +111,8 @@ impl Examiner<'_> {
         }
     }
 
-    /// Shrinks a failed deterministic run before its faults are examined. None if the smaller case needs other faults, or if an accepted
-    /// finding could explain the smaller case.
+    /// Shrinks a failed deterministic run before the search for the faults that it needs. None if the shrunk run needs
+    /// other faults, or if a finding that the workload lists under `accept` could explain it.
     fn shrink_early(
         &self,
         subject: &mut Subject,
@@ -132,7 +132,7 @@ impl Examiner<'_> {
         subject.cause.is_shrunk.then_some(case)
     }
 
-    /// Measures the failure rate of each new finding that lacks a rate in the campaign's mode. Verifying a fix needs that rate.
+    /// Measures how often each new finding reproduces, unless that is known. Verifying a fix needs that rate.
     pub fn measure_findings(&self, results: &mut Results) {
         let mut findings = results.so_far().findings();
         findings.retain(|finding| {
@@ -149,7 +149,7 @@ impl Examiner<'_> {
     }
 }
 
-/// The next failure that was attributed to a known finding without a rerun, with its suspected faults that no such finding needs.
+/// The next failure that was attributed to a finding without a rerun, and its faults that this finding does not need.
 fn next_guess(results: &Results, workload: &WorkloadStart) -> Option<(Subject, Needs)> {
     let mut groups = results.so_far().groups_of(workload);
     groups.retain(|group| group.state == State::New);
@@ -159,7 +159,7 @@ fn next_guess(results: &Results, workload: &WorkloadStart) -> Option<(Subject, N
     open.find_map(|group| Some((Subject::of(group), unexplained(&group.id, &known)?)))
 }
 
-/// Whether each finding of a property has a script that passes without its faults. A control run without faults is then needless.
+/// Whether shrinking has shown that each violation of a property needs faults. A run without faults is then needless.
 fn needs_faults(results: &Results, workload: &str, property: Property) -> bool {
     let mut findings = results.so_far().findings();
     findings.retain(|finding| {

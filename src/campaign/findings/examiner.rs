@@ -21,7 +21,7 @@ use chaos::world::World;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The time limit of one experiment, in real time or with `--budget`.
+/// The time limit of one step in examining a finding, such as shrinking. It applies in real time or with `--budget`.
 pub(super) const TIME_LIMIT: Duration = Duration::from_secs(300);
 /// A short `--budget` lowers [`TIME_LIMIT`], but not below this, which leaves time to shrink a counterexample.
 const SHORTEST_LIMIT: Duration = Duration::from_secs(60);
@@ -40,8 +40,8 @@ pub struct Examiner<'a> {
 }
 
 impl Examiner<'_> {
-    /// The time limit of one experiment. A deterministic campaign without `--budget` has none, so that its results do not depend
-    /// on the machine's load.
+    /// The time limit of one step in examining a finding, such as shrinking. A deterministic campaign without
+    /// `--budget` has no limit, so that its results do not depend on the machine's load.
     pub(super) fn time_limit(&self) -> Option<Duration> {
         let options = &self.spec.options;
         match options.budget {
@@ -87,7 +87,7 @@ impl Examiner<'_> {
         results.remark(&run.workload, Diagnostic::Unfinished { step, seed: run.seed, error });
     }
 
-    /// Executes an experiment about a run. Reports if the experiment is unfinished, and each new failure that only its executions showed.
+    /// Executes the reruns that `function` requests. Reports if they were cut short, and new failures that they showed.
     pub(super) fn conclude<T: Send, F: Future<Output = T> + Send + 'static>(
         &self,
         step: Step,
@@ -141,7 +141,7 @@ impl Examiner<'_> {
         results.emit(&CampaignEvent::Measuring(Box::new(subject.run.clone())));
         let function = |lab| measure(lab, plan, original, subject.signature.clone());
         let measured = self.conclude(Step::Measurement, &subject.run, results, function);
-        // An interrupted measurement yields no rate: `--resume` measures again, and replaces only a regression without a rate.
+        // An interrupted measurement must yield no rate: `--resume` overwrites a saved failure only if it has no rate.
         Measurement { rate: if self.interrupt.is_set() { None } else { measured.rate }, ..measured }
     }
 }

@@ -1,4 +1,4 @@
-//! What a campaign does with its findings after the last run: it finds the needed faults, runs controls, shrinks, and measures rates.
+//! Analyzes failures after the last run: which faults each needs, its smallest plan, and how often it reproduces.
 
 mod causes;
 mod elsewhere;

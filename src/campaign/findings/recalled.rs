@@ -1,4 +1,4 @@
-//! A resumed campaign keeps the causes and counterexamples that it has finished, and continues the others.
+//! A resumed campaign keeps the failures that it had finished analyzing and shrinking, and continues with the others.
 
 use crate::campaign::config::replay_command::ReplayCommand;
 use crate::campaign::config::spec::Spec;
@@ -10,13 +10,13 @@ use chaos::diagnostic::{Diagnostic, Step};
 
 /// A finding whose shrinking or measurement was interrupted.
 pub struct Interrupted {
-    /// The finding's cause, whose plan is the smallest that was found before the interruption.
+    /// The faults that the finding needs, with the smallest failing plan that was found before the interruption.
     pub cause: Cause,
     pub needs_shrinking: bool,
     pub is_minimal: bool,
 }
 
-/// Adds the journal's finished causes, control runs and counterexamples to the results. Returns the findings that are unfinished.
+/// Restores the finished analyses and counterexamples from `runs.jsonl`. Returns the findings that are unfinished.
 pub fn recall(journal: Journal, spec: &Spec, results: &mut Results) -> Vec<Interrupted> {
     let Journal { shrunk, causes, controls, remarks, ended, .. } = journal;
     let is_unfinished = |workload: &str, run: u64, of: Step| {
@@ -47,7 +47,7 @@ pub fn recall(journal: Journal, spec: &Spec, results: &mut Results) -> Vec<Inter
             interrupted.push(Interrupted { cause: cause.clone(), needs_shrinking, is_minimal });
         }
     }
-    // A campaign that has ended keeps its causes. New reruns would test the present program, which may have been fixed since.
+    // An ended campaign keeps its results on which faults are needed: the program may have been fixed since.
     for cause in &causes {
         let is_final = ended && !is_unfinished(&cause.workload, cause.seed, Step::Needs);
         if is_final || finished.contains(&cause.key()) {

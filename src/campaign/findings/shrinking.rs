@@ -32,7 +32,7 @@ use std::sync::Mutex;
 impl Examiner<'_> {
     /// Shrinks one run of each finding. Shrinking may show that two findings are the same, so the list is rebuilt after each finding.
     pub fn shrink_findings(&self, results: &mut Results) {
-        // One example is enough for a violation that is expected.
+        // A violation that the workload declares with `expect` gets only one counterexample per property.
         let key = |finding: &Finding<'_>| match finding.state {
             State::New => finding.id.to_string(),
             _ => finding.id.property().to_owned(),
@@ -57,7 +57,7 @@ impl Examiner<'_> {
         Deadline::for_shrinking(self.world, self.interrupt).within(self.time_limit())
     }
 
-    /// Shrinks a plan of a finding in the campaign's mode.
+    /// Shrinks a plan that shows a finding, in the campaign's execution mode. Continues from an interrupted attempt.
     pub(super) fn search(
         &self,
         subject: &mut Subject,

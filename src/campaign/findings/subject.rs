@@ -54,8 +54,8 @@ impl Subject {
             (Some(Box::new(plan)), rate, witnesses);
     }
 
-    /// Updates the finding's id and title from the failure of a smaller case, which may need fewer faults. The anomaly that the
-    /// original run proved is kept, and a new finding never takes the id of an accepted one.
+    /// Updates the finding's id and title from the failure of a smaller run, which may need fewer faults. The anomaly
+    /// that the original run proved, such as a stale read, is kept. The id never becomes one listed under `accept`.
     pub fn learn(&mut self, failure: &Failure, accepted: &BTreeSet<Id>) {
         let (mut id, mut title) = (failure.id.clone(), failure.title.clone());
         if (id.is_ambiguous() && !self.cause.id.is_ambiguous())

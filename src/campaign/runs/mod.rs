@@ -35,11 +35,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
-/// How long after `--budget` stalled runs may still be repeated.
+/// How long after the end of `--budget` a run may still be repeated if an overloaded host made it inconclusive.
 const REPETITION_TIME: Duration = Duration::from_secs(60);
 
-/// Executes the campaign's runs in order. `recalled` are the runs of a resumed campaign that later plans depend on. No run
-/// starts after `budget`. The executions of failed exact runs are added to `known`.
+/// Executes the campaign's runs in order, and starts none after `budget`. `recalled` are finished runs of a resumed
+/// campaign that later plans depend on. Failed deterministic executions are cached in `known`.
 pub(super) fn execute(
     spec: &Spec,
     trials: Trials<'_>,
@@ -76,7 +76,7 @@ pub(super) fn execute(
         &|event| runs.emit(event),
     );
     let mut state = runs.state();
-    // What the search left untried is of no interest if a violation has ended the campaign.
+    // The report on which fault scenarios remain untried is of no interest if the campaign was stopped early.
     if !state.is_decided {
         for (workload, diagnostic) in state.planner.conclude() {
             state.results.remark(workload, diagnostic);
@@ -87,11 +87,11 @@ pub(super) fn execute(
 /// The runs of a campaign, as the scheduler's threads share them.
 struct Runs<'a> {
     spec: &'a Spec,
-    /// The world and the targets. `trials.stop` returns true after Ctrl-C.
+    /// The backend that executes plans, and the systems it can run. `trials.stop` returns true after Ctrl-C.
     trials: Trials<'a>,
-    /// The context of each workload's experiments, in the order of the workloads.
+    /// For each workload in order, the settings that re-executions of its runs share, such as its accepted findings.
     contexts: Vec<Arc<Context>>,
-    /// The executions of failed exact runs, which later trials reuse.
+    /// A cache of failed deterministic executions, so that shrinking need not execute the same plan again.
     known: &'a Executions,
     /// The end of `--budget`, after which no run starts.
     budget: Option<Instant>,
@@ -104,22 +104,22 @@ struct State<'a> {
     planner: Planner<'a>,
     results: &'a mut Results,
     folders: RunFolders,
-    /// Whether boot times were measured and no run has started since. One run starts even if measuring took the whole budget.
+    /// Whether one run must start even after `--budget`, which measuring the cluster's boot time may have used up.
     owes_run: bool,
     /// Whether the campaign ends early: by a violation with `--fail-fast`, a full disk, or clusters that never serve.
     is_decided: bool,
-    /// Whether the counterexample of a verification was handed to the scheduler.
+    /// When a fix is verified, whether the first run, which replays the counterexample, was handed to the scheduler.
     has_begun_verification: bool,
     /// The number of runs whose cluster never served. None once any cluster has served.
     failed_boots: Option<usize>,
-    /// The workloads for which [`CampaignEvent::Watching`] was emitted.
+    /// The workloads whose fault-free run to see which containers exit was announced by [`CampaignEvent::Watching`].
     watched: BTreeSet<String>,
-    /// By workload and kind of failure, the lowest id of a run that was executed twice.
+    /// By workload and kind of violation, the lowest id of a run that was executed again to check its determinism.
     repeated: BTreeMap<(String, Option<ViolationKind>), u64>,
 }
 
 impl State<'_> {
-    /// Whether a verification may start another run. New runs follow the counterexample only when that has passed.
+    /// Whether the verification of a fix may start another run. Other runs wait until the counterexample has passed.
     fn verification_admits_run(&mut self) -> bool {
         let has_begun = std::mem::replace(&mut self.has_begun_verification, true);
         let runs = &self.results.so_far().runs;
@@ -130,8 +130,8 @@ impl State<'_> {
         }
     }
 
-    /// Counts the boot of a run. Returns whether more runs would be in vain, because no cluster has ever served, and
-    /// either several have failed to or the error will recur in every run.
+    /// Counts a run whose cluster never served. Returns whether more runs would be in vain: no cluster has ever served,
+    /// and either several boots have failed or the error will recur in every run.
     fn count_boot(&mut self, plan: &Plan, execution: &Recorded) -> bool {
         if execution.phases.ready.is_some() || execution.trouble.is_none() {
             self.failed_boots = None;
@@ -170,11 +170,11 @@ impl State<'_> {
     }
 }
 
-/// A run that is checked and examined, but not yet saved.
+/// A run whose verdict is final, after any re-executions, but which is not yet saved.
 struct Checked {
     examined: Examined,
     progress: search::Progress,
-    /// `coverage` and `opened` describe the run's first execution, even if a repetition has replaced that in `examined`.
+    /// `coverage` and `opened` describe the run's first execution, even if `examined` holds a repetition of the run.
     coverage: Coverage,
     opened: Option<OpenedFiles>,
 }
@@ -241,8 +241,8 @@ impl RunSource<Checked> for Runs<'_> {
         let is_new_run =
             self.spec.source.is_verification() && case.plan.run_id() != self.spec.start.seed;
         let (later_claim, shared) = (claim.take_if(|_| is_new_run), Arc::clone(context));
-        // Only the trials that verify a fix stop at `--budget`. Other experiments are short, and the run has no verdict without
-        // them.
+        // Only the re-executions that verify a fix stop at `--budget`. All others are short, and the run has no verdict
+        // without them.
         let mut deadline = None;
         if let (Some(title), Some(claim)) = (title, &claim)
             && claim.survives(&case)
@@ -267,8 +267,8 @@ impl RunSource<Checked> for Runs<'_> {
         }
         let function = async move |lab: Lab| {
             lab.begin(&case, skipped_probes.unwrap_or_default());
-            // The largest value that the system accepts is measured before the verdict, so that a crash in that trial fails the
-            // run.
+            // An extra execution measures the largest value that clients can write. It precedes the verdict, so that a
+            // crash in it fails the run.
             let value_size = match value_trial {
                 Some(trial) => values::max_size(lab.clone(), trial).await,
                 None => None,
@@ -325,14 +325,14 @@ impl<'a> Runs<'a> {
         });
     }
 
-    /// Saves a run whose experiment has concluded, and passes its record to the reports and to the search.
+    /// Saves a run whose verdict is final, and passes its record to the reports and to the search.
     fn finish(&self, Conclusion { value: mut checked, trials, .. }: Conclusion<Checked>) {
         let Examined { case, diagnostics, verification } = checked.examined;
         let is_counterexample =
             self.spec.source.is_verification() && case.plan.run_id() == self.spec.start.seed;
-        // A stopped campaign drops this run, because its checks and trials may have been cancelled; `--resume` executes it
-        // again. Two kinds of run are saved anyway: a new failure in real time, which may never recur, and a stalled run that
-        // lacks only its repetition.
+        // A stopped campaign drops this run, because its checks may have been cancelled; `--resume` executes it again.
+        // Two kinds of run are saved anyway: a new failure in a nondeterministic run, which may never recur, and a run
+        // that is inconclusive only because the host was overloaded.
         let is_unique = !self.trials.world.kind().is_deterministic()
             && case.is_new(&self.context(&case.plan).accepted);
         if self.is_stopped() && !is_unique && !is_only_stalled(&case, self.trials.world.kind()) {
@@ -380,7 +380,7 @@ impl<'a> Runs<'a> {
         let turn = self.spec.start.turn(&plan.id.workload, plan.run_id());
         let is_parent = status == Status::Valid && self.state().planner.observes(turn);
         let feedback = if is_parent { feedback(plan, &execution) } else { Vec::new() };
-        // The CPU time of nodes in an exact run is virtual, so it is left out of the campaign's total.
+        // The CPU time of nodes in a deterministic run is virtual, so it is left out of the campaign's total.
         let node_cpu = if is_exact { Nanos::ZERO } else { execution.node_cpu };
         let run = RunRecord {
             logged_error,
@@ -392,7 +392,7 @@ impl<'a> Runs<'a> {
         let result = planner::result(plan, &run);
         let mut state = self.state();
         state.results.ended(run, node_cpu, unsaved);
-        // The search learns of the run only after the journal has it, so no run in the journal depends on a missing one.
+        // The run is written to `runs.jsonl` before the search derives plans from it, so that `--resume` finds it.
         state.planner.observe(turn, result);
         state.is_decided |= is_useless || state.results.is_full();
         if status == Status::Invalid {
@@ -400,8 +400,8 @@ impl<'a> Runs<'a> {
         }
     }
 
-    /// Completes an execution for saving, such as with its messages. A second execution checks determinism for the first failure
-    /// of each kind, which reports show, and for all runs with `--keep`.
+    /// Adds the details that a saved run needs, such as its messages. The plan is executed again to check determinism
+    /// if the run is the first failure of its kind, which reports show, or with `--keep`.
     fn recorded(
         &self,
         plan: &Plan,

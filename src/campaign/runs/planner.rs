@@ -1,7 +1,7 @@
 //! Hands out the plans of a campaign: saved failures, and what the [search](chaos::search) of each workload proposes.
 //!
 //! A run whose plan depends on results that are still missing waits, and other workloads go first. A resumed campaign
-//! repeats its proposals with the stored results, and so continues as it would have.
+//! feeds its stored results to a new search, and so gets the same plans as without the interruption.
 
 use crate::campaign::config::order::{MIN_CAMPAIGN_RUNS, Order, Turn};
 use crate::campaign::config::source::Source;
@@ -86,7 +86,7 @@ impl<'a> Planner<'a> {
         self.spec.options.is_auto().then(|| self.estimates.values().sum())
     }
 
-    /// The plan of a trial that measures the largest value that the system accepts, if the search needs that after this run.
+    /// The plan of an extra execution that finds the largest value that clients can write. Only a first run gets one.
     pub fn value_trial(&self, run: &Plan) -> Option<Plan> {
         let turn = self.spec.start.turn(&run.id.workload, run.run_id());
         if self.is_short()
@@ -98,11 +98,11 @@ impl<'a> Planner<'a> {
         values::plan(&self.spec.source.searched()[turn.workload], run)
     }
 
-    /// See [`Search::task`].
+    /// The fault scenarios that a run is to try, and the optional extra tests that it skips. See [`Search::task`].
     pub fn task(&self, run: &Plan) -> Option<(Progress, Vec<Probe>)> {
         let turn = self.spec.start.turn(&run.id.workload, run.run_id());
         let (progress, mut skipped) = self.searches.get(&turn.workload)?.task(self.slot(turn))?;
-        // The probe of throughput can only yield a warning, so the first runs skip it and spend their time on faults.
+        // The extra throughput test can only yield a warning, so the first runs skip it in favor of faults.
         if turn.number < search::MIN_RUNS.min(self.spec.order.runs.unwrap_or(u64::MAX) / 2) {
             skipped.push(Probe::Throughput);
         }
@@ -113,7 +113,7 @@ impl<'a> Planner<'a> {
         self.spec.order.runs.is_some_and(|runs| runs < MIN_CAMPAIGN_RUNS)
     }
 
-    /// What the searches have tried and left out, each with the name of its workload.
+    /// The diagnostics on which fault scenarios were tried and which were not, each with the name of its workload.
     pub fn conclude(&mut self) -> Vec<(&'a str, Diagnostic)> {
         let Source::Search(workloads) = &self.spec.source else { return Vec::new() };
         let (options, mut all) = (&self.spec.options, Vec::new());
@@ -157,13 +157,13 @@ impl<'a> Planner<'a> {
 
     fn propose(&mut self, turn: Turn) -> Option<Plan> {
         let (slot, is_saved) = (self.slot(turn), self.is_saved(turn));
-        // A saved failure keeps its own plan. The search sees it only if it is the first run, which measures the system.
+        // A saved failure keeps its plan. The search sees it only if it is the first run, which measures the system.
         if is_saved && slot.index > 0 {
             return None;
         }
         let search = self.searches.get_mut(&turn.workload)?;
         let mut plan = search.propose(slot)?;
-        // A plan that the search derived from an earlier run already has that run's boot and machine.
+        // A plan that was derived from an earlier run already has that run's boot seed and virtual machine settings.
         if plan.exact.boot.is_none() {
             plan = self.spec.assign_boot(plan, turn);
             if let Some(boot) = &mut plan.exact.boot {

@@ -35,7 +35,7 @@ pub fn inside(path: &Path) -> bool {
     path.components().all(|part| matches!(part, Component::Normal(_)))
 }
 
-/// The maximum number of valid runs that are saved because of an error in their logs. Some servers log one in every run.
+/// The maximum number of valid runs that are saved because a node logged an error. Some servers do so in every run.
 const WITH_LOGGED_ERRORS: usize = 100;
 
 /// Decides which runs are saved, and where.

@@ -1,5 +1,5 @@
-//! Errors in the logs of nodes that kept running. An uncaught exception violates nothing, but its user should hear
-//! of it, and find the log.
+//! Finds errors in the logs of nodes that kept running, such as uncaught exceptions. They violate no property, but
+//! chaos reports them and saves the log.
 
 use chaos::check::EXITED;
 use chaos::crash_reports::Report;
@@ -13,7 +13,7 @@ use std::borrow::Cow;
 /// The maximum number of characters that are reported of an error.
 const MOST: usize = 200;
 
-/// The first error that the workload does not allow: `n2 printed: KeyError: 'x'`.
+/// Describes the first logged error that the workload does not allow, such as `n2 printed: KeyError: 'x'`.
 pub fn logged_error(plan: &Plan, execution: &Execution) -> Option<String> {
     let allowed = plan.oracle.logged_crashes.allowed().unwrap_or_default();
     let nodes = (1..).map(NodeId).zip(&execution.nodes);

@@ -42,7 +42,6 @@ pub struct MergeOptions {
 /// How many levels of folders are searched for campaigns.
 const MAX_DEPTH: usize = 4;
 
-/// The campaign of a shard.
 struct Part {
     folder: PathBuf,
     journal: Journal,
@@ -109,7 +108,7 @@ pub fn merge(args: &MergeOptions) -> Result<Finished, Failure> {
     Ok(Finished { end, unsaved })
 }
 
-/// The remarks of all shards. Remarks about how far a workload's search got are summed into a single remark.
+/// The diagnostics of all shards. Those about how much a workload's search has tried are combined into one.
 fn united(remarks: impl Iterator<Item = Remark>) -> BTreeSet<Remark> {
     let mut all = Vec::<Remark>::new();
     for remark in remarks {
@@ -122,7 +121,7 @@ fn united(remarks: impl Iterator<Item = Remark>) -> BTreeSet<Remark> {
     all.into_iter().collect()
 }
 
-/// The sum of two diagnostics about a search. None unless both count situations, or both state the amounts that were tried.
+/// Combines two shards' diagnostics: adds counts of fault scenarios, or takes the larger of each size tried. Else None.
 fn sum(one: &Diagnostic, other: &Diagnostic) -> Option<Diagnostic> {
     use Diagnostic::{AmountsTried, SituationsLeft, SituationsTried};
     if let (
@@ -184,7 +183,7 @@ fn parts(args: &MergeOptions) -> Result<Vec<Part>, Failure> {
 fn same(first: &Part, journal: &Journal, saved: &SavedOptions) -> bool {
     let (one, other) = (&first.saved.options, &saved.options);
     let of = |options: &CampaignOptions| options.shard.map(Shard::of);
-    // The first date of the guests' clocks is not compared, because shards may start on different days.
+    // `--dates-from`, the start of the virtual clock, is not compared, because shards may start on different days.
     let machine =
         |it: &CampaignOptions| MachineOptions { dates_from: None, ..it.world.machine.clone() };
     first.saved.workloads == saved.workloads
@@ -255,7 +254,6 @@ fn adopted(mut run: RunRecord, part: &Part, out: &Path) -> Result<RunRecord, Fai
     Ok(run)
 }
 
-/// The shrunk failures of all shards.
 fn shrunk(parts: &[Part], start: &CampaignStart) -> Vec<ShrunkRun> {
     let mut all: Vec<ShrunkRun> = Vec::new();
     for part in parts {
@@ -286,7 +284,6 @@ fn copy(from: &Path, to: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// The reports of the merged campaign.
 fn sinks(options: &ReportOptions, regressions: Option<RegressionSink>) -> Vec<Box<dyn Sink>> {
     let mut sinks: Vec<Box<dyn Sink>> =
         vec![Box::new(RunsFile::new()), Box::new(IndexPage::default())];

@@ -107,7 +107,7 @@ impl Results {
     pub fn elsewhere(&mut self, shard: &CampaignStart, took: Took) {
         let start = &mut self.end.start;
         start.diagnostics.extend(shard.diagnostics.iter().cloned());
-        // Throttling is about one machine, so each shard would add another warning.
+        // The warning that fewer runs execute at once concerns one machine, so it is dropped, not repeated per shard.
         start.diagnostics.retain(|diagnostic| !matches!(diagnostic, Diagnostic::Throttled { .. }));
         start.versions.extend(shard.versions.iter().cloned());
         start.world.clone_from(&shard.world);
@@ -120,7 +120,7 @@ impl Results {
         unsaved.into_iter().for_each(|error| self.unsaved(error));
     }
 
-    /// Adds the cause of a failure, and replaces any earlier cause of the same failure.
+    /// Records which faults a failure needs, and replaces any earlier result for the same failure.
     pub fn examined(&mut self, cause: Cause) {
         self.end.causes.retain(|known| known.key() != cause.key());
         self.end.causes.push(cause);
@@ -139,7 +139,7 @@ impl Results {
         self.end.controls.push(control);
     }
 
-    /// Marks the campaign as unfinished without reporting a Ctrl-C. Its jobs on a cluster may still be running.
+    /// Marks the campaign as unfinished without reporting a Ctrl-C. Its Slurm or Kubernetes jobs may still be running.
     pub fn left(&mut self) {
         self.end.interrupted = true;
     }
@@ -176,7 +176,7 @@ impl Results {
         }
         self.end.elapsed = self.began.elapsed().into();
         self.end.tester_cpu += cpu_time(UsageWho::RUSAGE_SELF).saturating_sub(self.earlier_cpu);
-        // The sum over runs misses guest kernels, clients and shrinking. The CPU time of all child processes includes those.
+        // The sum of the runs' CPU time misses User-Mode Linux, clients and shrinking. That of all children has them.
         let children = cpu_time(UsageWho::RUSAGE_CHILDREN).saturating_sub(self.earlier_children);
         self.end.node_cpu = self.end.node_cpu.max(children);
         let end = self.end.clone();

@@ -75,7 +75,7 @@ impl Store<'_> {
             feedback: Vec::new(),
             progress: Progress::default(),
             boot: plan.exact.boot.as_ref().map(|boot| boot.seed),
-            // The busy loops that the machine has found are dropped, because a regression runs on later builds of the programs.
+            // The recorded locations of busy loops are dropped, because a saved failure is replayed on later builds.
             machine: plan
                 .exact
                 .machine

@@ -1,4 +1,4 @@
-//! A cache of recent deterministic executions. Each stage that examines a finding often starts from the previous stage's last plan.
+//! A cache of recent deterministic executions. Shrinking and measuring a failure often start from a plan that just ran.
 
 use chaos::facts::Recorded;
 use chaos::plan::Plan;

@@ -1,9 +1,9 @@
-//! Decides in real time whether a run that has not recovered is worth minutes of waiting.
+//! Decides whether a real-time run whose cluster has not recovered from its faults is worth minutes of waiting.
 //!
-//! The question is settled once for each kind of wait: a workload and a [`Stage`]. While the first such run waits,
-//! its plan is also executed in virtual time, if this machine supports `--exact`. Once either execution has waited
-//! in vain for the whole time, that plan has failed. Other plans of that kind stop waiting early, and are unknown:
-//! they may only be slow. No run is repeated or discarded, so a rare failure is never lost.
+//! The question is settled once for each workload and [`Stage`] (what the run waits for, such as the final reads).
+//! While the first slow run waits, its plan is also executed in virtual time, if this machine supports `--exact`. Once
+//! either execution has waited the maximum time in vain, that plan has failed. Other runs that wait for the same thing
+//! stop early, with the verdict unknown: they may only be slow. No run is repeated or discarded.
 
 use super::needs::WorldNeeds;
 use crate::campaign::config::options::WorldOptions;
@@ -28,7 +28,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, Weak};
 use std::thread::{self, Scope};
 
-/// How many schedules of a plan are tried in deterministic runs, to find one that is slow to recover in the same stage.
+/// How many deterministic schedules of a plan are tried, to find one that gets stuck where the real-time run is stuck.
 const SCHEDULES: usize = 4;
 
 /// Wraps the backend of real processes, and cuts short a run's wait for recovery once a similar run has waited in vain.
@@ -92,7 +92,7 @@ impl<'t> RealTime<'t> {
         }
         let waited =
             execution.phases.end.saturating_sub(execution.phases.healed.unwrap_or_default());
-        // Reads after killing nodes, or working off a backlog, can take the whole time and still succeed.
+        // The final reads, or the wait for queued messages, can use up the whole time limit and still succeed.
         let has_succeeded =
             || matches!(stage, Stage::Reads | Stage::Drain) && !misses_time_limit(plan, execution);
         let is_in_vain = waited >= overtime.limit && !has_succeeded();

@@ -9,7 +9,7 @@ use chaos::world::{Batch, World, WorldKind};
 use chaos_node::Nanos;
 use std::sync::Arc;
 
-/// Receives the events that only show progress.
+/// A callback for events that only update the progress display.
 pub type Show<'a> = &'a (dyn Fn(&CampaignEvent) + Sync);
 
 pub struct TrialWorld<'a> {
