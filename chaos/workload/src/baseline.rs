@@ -10,15 +10,15 @@ use chaos_plan::plan::server::ClientRules;
 use chaos_plan::plan::{Baseline, Plan, Property, Silence};
 use chaos_plan::plan::{ReadNodes, Wait};
 
-/// The maximum number of values that one operation writes, which a transaction reaches.
+/// The maximum number of values that one operation writes. A transaction can write this many.
 pub const VALUES_PER_OPERATION: u64 = 4;
 
 /// How often in a row an operation must succeed to count as reliable.
 const STREAK: u32 = 5;
-/// The maximum number of concurrent reads in a baseline.
+/// The maximum number of concurrent reads that are sent to a node before the faults.
 const CONCURRENCY: u8 = 8;
 
-/// Adds the baseline to a plan, and the rules for waiting for recovery after the faults.
+/// Adds to a plan the operations to try before the faults (its baseline), and the rules for awaiting recovery.
 pub(super) fn add(mut plan: Plan, workload: &Workload) -> Plan {
     // Without a property that has a time limit, no verdict depends on the wait.
     let is_timed = plan.oracle.checks.iter().any(|check| check.definition().timed)
@@ -89,8 +89,8 @@ fn concurrency(plan: &Plan, workload: &Workload) -> Option<u8> {
     (is_possible && workload.sampling.has_concurrent_baseline()).then_some(CONCURRENCY)
 }
 
-/// Samples whether the drill pauses or isolates its victims instead of killing them. Half of the drills do, if the workload has
-/// such a fault. None do if it states `recovery`, because a silent node takes longer to detect than a closed connection.
+/// Samples whether the final test with nodes down pauses or isolates them instead of killing them: half do, if the
+/// workload has such a fault. None do if it states `recovery`: a silent node takes longer to detect than a dead one.
 fn silence(plan: &Plan, workload: &Workload) -> Option<Silence> {
     let (server, rng) = (plan.target.server()?, &mut Rng::stream(plan.id.seed, "silent drill"));
     if plan.drill().is_empty()
@@ -106,7 +106,7 @@ fn silence(plan: &Plan, workload: &Workload) -> Option<Silence> {
     rng.pick(&Vec::from_iter(allowed.filter_map(Silence::of))).copied()
 }
 
-/// The operations that the baseline tries: those of the clients, and the final read. If writes may use up a
+/// The operations that are tried before the faults: those of the clients, and the final read. If writes may use up a
 /// resource that clients are meant to compete for, half of the runs try only the reads.
 fn operations(workload: &Workload, seed: u64) -> Vec<String> {
     let is_used = |known: &&Operation| {

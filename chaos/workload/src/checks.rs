@@ -14,7 +14,7 @@ use chaos_plan::plan::{AllowedLoss, Invariant, LoggedCrashes, Property, Refusals
 use chaos_plan::targets::Subject;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The properties to check: those of the file, or those of the target.
+/// The properties to check: the file's `checks` or else the target's defaults, plus those that other keys imply.
 pub(super) fn properties(
     document: Document<'_>,
     file: &File,
@@ -35,7 +35,7 @@ pub(super) fn properties(
         let promises = target.server().is_some_and(|server| !server.promises.is_empty());
         let own = own.chain(promises.then(|| known("promises")));
         let own = own.chain(target.server().into_iter().flat_map(election::properties));
-        // A drill leaves nodes dead.
+        // `drill` and `tour` end a run with nodes down or cut off, so not all containers could be healthy then.
         let ends_whole = [&file.drill, &file.tour].into_iter().flatten().all(|it| !it.value);
         let own = own.chain((target.has_containers() && ends_whole).then_some(Property::HEALTH));
         let own = own.chain(script);
@@ -124,7 +124,7 @@ pub(super) fn allowed_loss(
     Ok(recent.or(messages).map(|(loss, _)| loss))
 }
 
-/// Puts the guarantees of the key `consistency` in the place of linearizability.
+/// Replaces `linearizable` in `checks` with the consistency models that the key `consistency` names.
 fn weaken(
     document: Document<'_>,
     written: Option<&Spanned<OneOf<String>>>,
@@ -144,7 +144,7 @@ fn weaken(
         return Err(mistake(unknown("consistency", name, &known).message));
     }
     let is_named = |level: &Property| names.iter().any(|name| name == level.name());
-    // Without it, a cache that never expires would pass.
+    // Each weaker model implies `eventual`: otherwise a cache that never expires would pass.
     let is_implied = |level: &Property| *level == Property::EVENTUAL && !is_named(&levels[0]);
     checks.remove(at);
     let new = levels.iter().filter(|it| (is_named(it) || is_implied(it)) && !checks.contains(it));
@@ -153,7 +153,7 @@ fn weaken(
     Ok(checks)
 }
 
-/// The properties that a run leaves out if an option is off. Those that the file names stay.
+/// The default properties that a run skips if a target option is off, each with that option. Empty if `checks` is set.
 pub(super) fn conditions(file: &File, subject: &Subject) -> Vec<(Property, &'static str)> {
     let conditions = if file.checks.is_none() { subject.conditions() } else { &[] };
     conditions.iter().map(|(name, option)| (known(name), *option)).collect()
@@ -250,7 +250,7 @@ pub(super) fn expect(
     checks: &[Property],
     target: &TargetPlan,
 ) -> Result<Option<Property>, Diagnostic> {
-    // Templates are found later.
+    // Test commands in container images are found only after loading, and then add the property `tests`.
     let may_check =
         |it: &Property| checks.contains(it) || (*it == Property::TESTS && target.is_clientless());
     match written {

@@ -1,4 +1,4 @@
-//! Samples the test commands of a run: a template, and which of its commands run when.
+//! Samples the test commands of a run: one test template (Antithesis's term for a set of commands), and their times.
 
 use super::Workload;
 use chaos_node::{Nanos, NodeId, Op, Rng, Value};
@@ -12,7 +12,7 @@ pub struct TemplateFile {
     pub template: String,
     pub name: String,
     pub kind: CommandKind,
-    /// The role in whose container it is, unless it is on the host.
+    /// The role whose container has the file. None if the file is on the host.
     pub role: Option<String>,
     pub path: String,
 }
@@ -33,7 +33,7 @@ pub(super) fn add(mut plan: Plan, workload: &Workload) -> Plan {
     plan
 }
 
-/// The template of a target with `test` or `tests`.
+/// A template with a single command: the target's `test` or `tests`. None if the target has neither key.
 fn only(workload: &Workload) -> Option<Template> {
     let server = workload.target.server()?;
     let test = |run| TestCommand::shell("test", CommandKind::Singleton, Some(NodeId(1)), run);
@@ -81,7 +81,7 @@ fn nodes_with(workload: &Workload, file: &TemplateFile) -> Vec<NodeId> {
     (1..=workload.nodes).map(NodeId).filter(has_it).collect()
 }
 
-/// Several containers may have a command. One of them runs it throughout a run.
+/// Samples which of the containers that have a command of this name runs it, for the whole run.
 fn command(workload: &Workload, files: &[&TemplateFile], rng: &mut Rng) -> Option<TestCommand> {
     let file = rng.pick(files)?;
     let nodes = nodes_with(workload, file);
@@ -89,7 +89,7 @@ fn command(workload: &Workload, files: &[&TemplateFile], rng: &mut Rng) -> Optio
     Some(TestCommand { name, kind: file.kind, node: rng.pick(&nodes).copied(), argv })
 }
 
-/// A singleton has a client of its own. The other commands start at random times, and are dealt to the clients in turn.
+/// Assigns commands to clients in turn, at random times. A singleton command (a whole test) gets a client of its own.
 fn schedule(workload: &Workload, template: &Template, rng: &mut Rng) -> Vec<ClientPlan> {
     use CommandKind::{Anytime, Parallel, Serial, Singleton, Suite};
     let planned = |at, command: &TestCommand| {
@@ -111,7 +111,7 @@ fn schedule(workload: &Workload, template: &Template, rng: &mut Rng) -> Vec<Clie
     let repeated: Vec<&TestCommand> = repeated.collect();
     let count = match repeated[..] {
         [] => 0,
-        // Few suites can share their database with themselves.
+        // Use one client, because most test suites break if two instances run against the same database.
         [TestCommand { kind: Suite, .. }] => 1,
         _ => usize::from(workload.clients),
     };

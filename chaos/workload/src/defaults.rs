@@ -3,7 +3,7 @@
 use chaos_node::Nanos;
 use chaos_plan::faults::DefaultFaults;
 
-/// A lock must be able to expire well within the overtime of a run.
+/// The longest `lease`. A lock must be able to expire well within the 6 minutes for which a run awaits recovery.
 pub(super) const LONGEST_LEASE: Nanos = Nanos::from_secs(120);
 
 pub(super) struct Defaults {
@@ -13,10 +13,10 @@ pub(super) struct Defaults {
     /// Operations per second.
     pub(super) rate: u64,
     pub(super) recovery: Nanos,
-    /// Faults are so many times longer and rarer than their own defaults.
+    /// The factor by which the default length of faults, and the default time between them, are multiplied.
     pub(super) pace: u64,
     pub(super) faults: DefaultFaults,
-    /// The timeout that a long fault outlasts, if it is not `recovery`.
+    /// The system's assumed longest timeout, which long faults must outlast. If None, it is derived from `recovery`.
     pub(super) timeout: Option<Nanos>,
 }
 
@@ -32,7 +32,7 @@ impl Defaults {
         timeout: None,
     };
 
-    /// Containers have their production settings: they take seconds to start, and to notice a fault.
+    /// Containers run with production settings, so they take seconds to start, and to notice a fault.
     pub(super) const CONTAINERS: Defaults = Defaults {
         nodes: 1,
         clients: 5,
@@ -48,7 +48,7 @@ impl Defaults {
     pub(super) const TEST: Defaults =
         Defaults { nodes: 1, duration: Nanos::from_millis(100), ..Defaults::USUAL };
 
-    /// No client shows when a cluster has reacted, and failure detectors take seconds, so faults must be long.
+    /// The defaults for an election test without clients. Faults are long, because failure detectors take seconds.
     pub(super) fn for_election(self) -> Defaults {
         Defaults {
             nodes: self.nodes,
@@ -59,7 +59,7 @@ impl Defaults {
         }
     }
 
-    /// A run lasts for three leases, with about as many faults and operations as usual.
+    /// Stretches a run to at least three times a lock's lease, with about as many faults and operations as usual.
     pub(super) fn for_lease(self, lease: Nanos) -> Defaults {
         let lease = lease.min(LONGEST_LEASE);
         let times = (lease * 3).0.div_ceil(self.duration.0).max(1);
@@ -73,12 +73,12 @@ impl Defaults {
         }
     }
 
-    /// Each operation starts a process.
+    /// Lowers the rate for a command-line client, because each operation starts a process.
     pub(super) fn for_command_client(self) -> Defaults {
         Defaults { rate: 30, ..self }
     }
 
-    /// Each test command is a process, so there are few.
+    /// Lowers the load for test commands, because each of them starts a process.
     pub(super) fn for_commands(self) -> Defaults {
         Defaults { clients: 3, rate: 3, ..self }
     }

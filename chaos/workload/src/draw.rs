@@ -17,7 +17,7 @@ use chaos_plan::plan::{
 /// The probability, in millionths, that an option which the workload does not set gets a sampled value instead of its default.
 const VARIED: u32 = 500_000;
 
-/// The probability, in millionths, that a swarm run ends with a tour if its workload allows one. It is low because a tour takes seconds.
+/// The probability, in millionths, that a run ends by testing one majority after another (`tour`), which is slow.
 const TOURS: u32 = 250_000;
 
 /// A default deadline lasts at least this many of the system's timeouts, as 3 s do for Raft's usual 150 ms.
@@ -33,7 +33,7 @@ pub fn plan(workload: &Workload, seed: u64) -> Plan {
     with_faults(&workload, seed, faults)
 }
 
-/// Samples the plan of a seed, but with the given faults. [Its choices](choose) must already be applied to the workload.
+/// The plan of a seed, but with the given faults. The workload must already have [its sampled settings](choose).
 pub fn with_faults(workload: &Workload, seed: u64, faults: Vec<PlannedFault>) -> Plan {
     let tour = tour(workload, &mut Rng::stream(seed, "tour"));
     let drill = match tour.is_empty() {
@@ -60,7 +60,7 @@ pub fn with_faults(workload: &Workload, seed: u64, faults: Vec<PlannedFault>) ->
     plan.add_senders();
     script::add_keys(&mut plan);
     if let Some(time) = slowdown(workload) {
-        // Fix `failover` before extending `recovery`, from which its default derives: these options do not slow down elections.
+        // Set `failover` first: its default derives from `recovery`, but the slow options do not delay elections.
         plan.oracle.failover = plan.oracle.failover.or(plan.failover());
         plan.oracle.recovery += time;
     }
@@ -104,7 +104,7 @@ fn deadlines(chosen: &Workload) -> [Nanos; 2] {
     )
 }
 
-/// The time that the sampled options add to a recovery.
+/// The extra time that the cluster needs to recover because of the target options that this seed has sampled.
 fn slowdown(chosen: &Workload) -> Option<Nanos> {
     if !chosen.sampling.allows_for_slow_options() {
         return None;
@@ -184,17 +184,17 @@ fn decides_keys(workload: &Workload) -> bool {
         && workload.profile.write.is_some_and(|f| Api::of(&workload.profile).creating.contains(&f))
 }
 
-/// Samples the victims of the drill at the end of a run. Empty if the run has no drill.
+/// Samples the nodes to kill at the end of a run, to test that the rest still serve. Empty if that test is skipped.
 fn drill(workload: &Workload, faults: &[PlannedFault], rng: &mut Rng) -> Vec<NodeSpec> {
     let (nodes, options) = (workload.target.serving(workload.nodes), &workload.target.options);
-    // By default, a workload without faults gets no drill either.
+    // By default, a workload without faults kills no nodes at the end either.
     let wanted = workload.drill.unwrap_or(!workload.faults.is_empty());
     let spare = match workload.profile.spare {
         Some(spare) if wanted => spare(nodes, options),
         None if workload.drill == Some(true) => NodeSpec::Minority.count(nodes),
         Some(_) | None => 0,
     };
-    // If the faults hit only certain nodes, those may have stopped participating. Kill the others, so that the cluster depends on them.
+    // Nodes that faults hit by name may have silently dropped out. Kill others, so that the quorum needs those nodes.
     if spare > 0 && workload.is_external && workload.sampling.drill_needs_victims() {
         let rules: Vec<_> =
             faults.iter().map(|it| it.fault.clone().victims_mut().copied()).collect();
@@ -210,7 +210,7 @@ fn drill(workload: &Workload, faults: &[PlannedFault], rng: &mut Rng) -> Vec<Nod
     vec![victims; usize::from(spare)]
 }
 
-/// Samples the majorities of a tour, which must serve in turn. Each begins with the last node of the previous one.
+/// Samples majorities that must serve in turn while the rest are cut off. Each starts with its predecessor's last node.
 fn tour(workload: &Workload, rng: &mut Rng) -> Vec<Vec<NodeId>> {
     let nodes = workload.target.serving(workload.nodes);
     let spare = workload.profile.spare.map(|spare| spare(nodes, &workload.target.options));

@@ -76,7 +76,7 @@ pub struct Workload {
     pub clients: u16,
     /// For how long clients work and faults are injected.
     pub duration: Nanos,
-    /// An upper bound of the system's timeouts, if its options may not state them.
+    /// An assumed upper bound of the system's timeouts, for a system whose options may not state them.
     pub assumed_timeout: Option<Nanos>,
     pub sampling: Sampling,
     /// The mean time between the starts of two operations, over all clients.
@@ -99,9 +99,9 @@ pub struct Workload {
     pub templates: Vec<TemplateFile>,
     /// The links between nodes while no fault is active.
     pub network: LinkParams,
-    /// The sources from which faults are sampled. Empty if there is a script.
+    /// The kinds of fault to inject, each with its settings and frequency. Empty if there is a script.
     pub faults: Vec<Source>,
-    /// The kinds of fault that the search may add in extreme forms, although the workload does not list them.
+    /// The kinds of fault that the search may add, such as disk faults, although the workload does not list them.
     pub implied_faults: Vec<&'static str>,
     pub script: Vec<Part>,
     /// Whether each seed samples which kinds of fault are enabled, and their intensity (swarm testing).
@@ -109,7 +109,7 @@ pub struct Workload {
     /// Whether runs end with a drill, which kills nodes one by one. If None, that depends on how many
     /// failures the target claims to tolerate.
     pub drill: Option<bool>,
-    /// Whether some runs end with a tour instead of a drill: one bare majority after another must serve.
+    /// Whether some runs end with a tour: one bare majority after another must serve while the other nodes are cut off.
     pub tour: bool,
     /// The length of the period at the end of `duration` in which no fault is injected.
     pub calm: Nanos,
@@ -121,7 +121,7 @@ pub struct Workload {
     /// fills this in, because container images have health checks, too.
     pub startup: Option<Nanos>,
     pub overtime: Option<Overtime>,
-    /// Whether its nodes are programs that were not written for chaos.
+    /// Whether the nodes are programs that were not written for chaos.
     pub is_external: bool,
     /// The protocol's own default for `settle`, which replaces a shorter general default. None if the file states `settle`.
     pub default_settle: Option<Nanos>,
@@ -187,7 +187,7 @@ impl Workload {
         }
     }
 
-    /// Whether the workload has a fault for which chaos selects deterministic mode if the target is an unmodified program.
+    /// Whether a fault of the workload needs deterministic mode (`--exact`) if the target is an unmodified program.
     pub fn needs_exact(&self) -> bool {
         self.sources().any(|source| source.draw.needs_exact)
     }
@@ -196,14 +196,13 @@ impl Workload {
         self.sources().flat_map(Source::forms).any(|fault| fault.kills())
     }
 
-    /// Whether its faults may pause the nodes that clients talk to.
+    /// Whether the workload's faults may pause the nodes that clients talk to.
     pub fn pauses_replicas(&self) -> bool {
         let name = chaos_plan::faults::pause::KIND.name;
         self.sources().any(|source| source.kind == name)
             && self.target.server().is_none_or(|server| server.exposes(NodeId(1), name))
     }
 
-    /// The options of the target whose values are times.
     fn option_times(&self) -> impl Iterator<Item = (&str, Nanos)> {
         self.target.options.0.iter().filter_map(|(name, value)| match value {
             Value::Text(text) => Some((name.as_str(), text.parse().ok()?)),
@@ -216,7 +215,7 @@ impl Workload {
         self.variety.iter().any(|(name, _)| *name == option)
     }
 
-    /// The sources of the faults that any of its runs may have, over all variants and the script.
+    /// The fault settings that any run of the workload may use, over all variants and the script.
     pub(crate) fn sources(&self) -> impl Iterator<Item = &Source> {
         let own = self.faults.iter().filter(|_| self.variants.is_empty());
         own.chain(self.variants.iter().flat_map(Variant::faults))

@@ -104,7 +104,7 @@ impl Loader<'_> {
         let clients = self.clients(&raw, &target, &sizes, scripted)?;
         let every = self.every(&raw, duration * u64::from(clients != [0]))?;
         let (keys, hot) = self.keys(raw.keys.clone(), raw.hot_keys.take(), &target, &checks)?;
-        // With `may_lose`, omit removals from the default operations: a removal that may be lost would excuse any missing data.
+        // With `may_lose`, use no deletes by default: a delete that may be lost could explain any missing data.
         let keeps_removals = raw.may_lose.is_none() || raw.operations.is_some();
         let mut operations = self.operations(raw.operations.take(), &profile, &subject)?;
         operations[0]
@@ -200,7 +200,6 @@ impl Loader<'_> {
         Ok((target, subject, options))
     }
 
-    /// Reads the sources of random faults, and the steps of the script.
     fn faults(
         &self,
         raw: &mut File,
@@ -314,7 +313,7 @@ impl Loader<'_> {
         }
     }
 
-    /// The choices for the number of keys, and the number of hot keys, which clients use at any one time.
+    /// The values of `keys` from which seeds sample, and `hot_keys`: how many keys clients use at any one time.
     fn keys(
         &self,
         written: Option<Spanned<OneOf<String>>>,
@@ -326,7 +325,7 @@ impl Loader<'_> {
             return Ok((vec![0], self.hot_keys(hot, &[0])?));
         }
         let has_one = target.server().is_some_and(|server| server.has_one_key());
-        // The next write repairs a cache that missed one. With many keys and few hot ones, some keys get their last write during a fault.
+        // The next write would hide a stale cache entry. With many keys, some get their last write during a fault.
         if checks.contains(&Property::EVENTUAL) && !has_one && written.is_none() && hot.is_none() {
             return Ok((vec![30], Some(3)));
         }
@@ -356,7 +355,7 @@ impl Loader<'_> {
         }
     }
 
-    /// The choices for the number of clients. A script needs none. With `sticky`, each node needs one, or it would seem not to serve.
+    /// The values of `clients`. A script needs none. With `sticky`, a node without a client would seem not to serve.
     fn clients(
         &self,
         raw: &File,
@@ -596,7 +595,7 @@ impl Loader<'_> {
     }
 }
 
-/// The target's profile. Its `write` is None if the client does not support that operation.
+/// The target's client API. Its `write` is None if the client does not support that operation.
 fn profile(subject: &Subject) -> Profile {
     let profile = subject.profile();
     Profile { write: profile.write.filter(|write| subject.can(write)), ..profile }

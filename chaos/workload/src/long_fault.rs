@@ -1,8 +1,7 @@
-//! Some runs have one fault that outlasts the system's timeouts, and others several of a medium length.
+//! Lengthens faults: in some runs one fault outlasts the system's timeouts, and in others several get a medium length.
 //!
-//! Default faults last a few hundred milliseconds, so a system with an election timeout of 2 s would never fail
-//! over. No other fault begins during the long one, because a restart or a pause resets the timers that are to
-//! expire.
+//! Default faults last a few hundred milliseconds, so a system with an election timeout of 2 s would never fail over.
+//! No other fault begins during the long one, because a restart or a pause would reset the system's timers.
 
 use super::Workload;
 use super::loader::MOST_OPERATIONS;
@@ -12,17 +11,16 @@ use chaos_plan::faults::ladder;
 
 /// The share of runs with a long fault, in millionths.
 const SHARE: u32 = 500_000;
-/// Default faults outlast timeouts up to this one anyway.
+/// Faults of the default length already outlast a timeout this short, so they need no lengthening.
 const SHORT: Nanos = Nanos::from_millis(500);
-/// Between the planned end of earlier faults and the long one. In real time they end a little late.
+/// The gap between the planned end of earlier faults and a long fault, because in real time faults end a little late.
 const GAP: Nanos = Nanos::from_millis(100);
-/// Limits a long fault to a minute.
+/// The cap on the system's assumed timeout. A long fault lasts up to three timeouts, so at most a minute.
 const LONGEST_TIMEOUT: Nanos = Nanos::from_secs(20);
 
-/// The most faults of a medium length in a run.
 const MOST_MEDIUM: usize = 3;
 
-/// Perhaps makes faults longer, and postpones those after them. Returns by how much the run grows.
+/// In some runs, lengthens faults and postpones those after them. Returns the time to add to the run's duration.
 pub(super) fn lengthen(workload: &Workload, seed: u64, faults: &mut Vec<Sampled<'_>>) -> Nanos {
     let rng = &mut Rng::stream(seed, "long fault");
     let mut growth = Nanos::ZERO;
@@ -32,16 +30,16 @@ pub(super) fn lengthen(workload: &Workload, seed: u64, faults: &mut Vec<Sampled<
     let Some(timeout) = longest_timeout(workload) else { return growth };
     let candidates = candidates(workload, faults);
     if rng.chance(SHARE) {
-        // In a run of fixed length the first one has the most room.
+        // If the workload fixes `duration`, the earliest fault has the most room to grow.
         let chosen =
             if workload.is_default.duration { rng.pick(&candidates) } else { candidates.first() };
         let Some(&chosen) = chosen else { return growth };
-        // From half of the timeout to three times it, shorter times more often.
+        // The fault lasts between half and three times the timeout. Shorter lengths are more likely.
         let wanted = timeout * rng.within(100..=300) / (100 << rng.below(2));
         growth = stretch(workload, faults, chosen, wanted, growth);
     } else if workload.sampling.has_medium_faults() && rng.chance(SHARE) {
         for chosen in candidates.into_iter().take(MOST_MEDIUM) {
-            // In a run of fixed length an earlier one may have displaced it.
+            // If `duration` is fixed, lengthening an earlier fault may have pushed this fault out of the run.
             if chosen < faults.len() {
                 growth += stretch(workload, faults, chosen, ladder(SHORT, timeout, rng), growth);
             }
@@ -50,7 +48,7 @@ pub(super) fn lengthen(workload: &Workload, seed: u64, faults: &mut Vec<Sampled<
     growth
 }
 
-/// Makes one fault as long as wanted, as far as there is room in a run that has `grown` so much. Returns its growth.
+/// Lengthens fault `chosen` towards `wanted`, and returns the time that this adds to the run. `grown` was added before.
 fn stretch(
     workload: &Workload,
     faults: &mut Vec<Sampled<'_>>,
@@ -58,7 +56,7 @@ fn stretch(
     wanted: Nanos,
     grown: Nanos,
 ) -> Nanos {
-    // A node that an earlier fault still holds would be missing from the long one's record.
+    // Start after all earlier faults end: a node that is still down would not be recorded as a victim of this fault.
     let quiet = faults[..chosen].iter().map(|it| it.planned.at + it.planned.lasts + GAP).max();
     let (end, long) = (end(workload) + grown, &mut faults[chosen].planned);
     let wait = quiet.unwrap_or_default().saturating_sub(long.at);
@@ -82,7 +80,7 @@ fn stretch(
     growth
 }
 
-/// The faults that may become long: those that make nodes unreachable, if there are any.
+/// The indices of the faults that may be lengthened. Faults that make nodes unreachable are preferred.
 fn candidates(workload: &Workload, faults: &[Sampled<'_>]) -> Vec<usize> {
     let may_be_long = |index: &usize| {
         let fault = &faults[*index];
@@ -94,7 +92,7 @@ fn candidates(workload: &Workload, faults: &[Sampled<'_>]) -> Vec<usize> {
     if silencing.is_empty() { others } else { silencing }
 }
 
-/// The longest timeout that the system may have, unless default faults outlast it.
+/// The longest timeout that the system may have. None if it is unknown, or so short that default faults outlast it.
 pub fn longest_timeout(workload: &Workload) -> Option<Nanos> {
     let stated = workload.option_times().map(|(_, time)| time);
     let longest = stated.chain(workload.assumed_timeout).max()?;

@@ -1,4 +1,4 @@
-//! The key `modes`: where the result that a workload states holds.
+//! The key `modes`: whether a workload may run in the simulator, in deterministic mode, or in real time.
 
 use crate::Workload;
 use chaos_plan::world_kind::WorldKind;
@@ -34,7 +34,7 @@ impl Mode {
 
 impl Workload {
     /// # Errors
-    /// If its `modes` exclude this world. The message names those that it accepts.
+    /// If the workload's `modes` exclude the mode `world`. The message names the modes that the workload accepts.
     pub fn check_mode(&self, world: WorldKind) -> Result<(), String> {
         let mode = Mode::of(world);
         if self.modes.is_empty() || self.modes.contains(&mode) {

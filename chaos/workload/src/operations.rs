@@ -1,7 +1,7 @@
 //! Samples the operations of clients.
 //!
-//! Clients compete for a few hot keys, where the next write soon covers a lost one. So some runs also have cold keys,
-//! which keep their values until they are read back.
+//! Clients compete for a few *hot* keys, where the next write soon hides a lost write. So some runs also have *cold*
+//! keys, which keep their values until the final reads.
 
 use super::Workload;
 use super::draw::weighted;
@@ -12,32 +12,32 @@ use chaos_node::behaviour::POLL;
 use chaos_node::{KEY_VALUE, Nanos, NodeId, Op, Operation, Rng, Value, Values, is_transaction};
 use chaos_plan::plan::{ClientPlan, PlannedFault, PlannedOperation};
 
-/// How often a client first asks a random node instead of the one that responded last, in millionths.
-/// It must sometimes return to nodes that clients left because they did not respond.
+/// The probability, in millionths, that a client first asks a random node instead of the one that responded last.
+/// Without this, clients would never return to a node that was once unresponsive.
 const WANDER: u32 = 150_000;
 
-/// The numbers of cold keys of which a seed samples one.
+/// The possible numbers of cold keys (extra keys that are seldom overwritten). Each seed samples one entry.
 pub(super) const COLD_KEYS: [u16; 4] = [0, 0, 12, 40];
-/// A seed spreads the writes to them over so many operations, which is a run of the default length.
+/// The number of operations over which the first writes to the cold keys are spread: about one default run.
 const SPREAD: u64 = 400;
 
-/// During a fault, the time between operations is at least this fraction of its length so far.
+/// Clients slow down in a long fault: the mean gap between operations is at least its age divided by this number.
 const SLOWDOWN: u64 = 100;
 
 impl Workload {
-    /// The user's own rules may depend on the number of keys.
+    /// Whether runs may add seldom-written keys. The user's own checks may depend on the number of keys, and forbid it.
     fn may_have_cold_keys(&self) -> bool {
         let has_rules = !self.oracle.refusals.is_empty()
             || self.oracle.invariants.iter().any(|it| it.check.is_some());
         self.is_default.keys && self.keys > 1 && self.hot_keys.is_none() && !has_rules
     }
 
-    /// Whether its checks assume the load and the density of faults that it states.
+    /// Whether a check limits a rate, such as leader changes, and so needs the stated load and frequency of faults.
     pub fn checks_rates(&self) -> bool {
         self.oracle.checks.iter().any(|check| check.has(Trait::LimitsRate))
     }
 
-    /// The operation that overwrites a key, if runs may have cold keys. Other models forget no write.
+    /// The write for extra, seldom-overwritten keys, if runs may have them. Only the key-value model needs such keys.
     pub fn cold_write(&self) -> Option<&'static Operation> {
         if !self.may_have_cold_keys() || Some(&*self.oracle.model) != KEY_VALUE.model {
             return None;
@@ -46,7 +46,7 @@ impl Workload {
         used.find(|operation| Some(operation.f) == self.profile.write)
     }
 
-    /// The operation that stores a value, if all operations work on [padded](padding) ones.
+    /// The operation that stores a value, if every operation of the workload supports [padded](padding) values.
     pub fn padded_write(&self) -> Option<&'static Operation> {
         let all = self.choices.operations.iter().flatten().chain(&self.operations);
         let mut used = all.filter(|(_, weight)| *weight > 0).map(|(operation, _)| *operation);
@@ -70,13 +70,13 @@ impl Workload {
         Ok(())
     }
 
-    /// Whether its transactions may move on through cold keys, so that they often race for the first write of one.
+    /// Whether transactions may move on to fresh keys during a run, so that they often race for a key's first write.
     pub fn may_move_on(&self) -> bool {
         self.may_have_cold_keys()
             && self.operations.iter().any(|(it, weight)| *weight > 0 && is_transaction(it.f))
     }
 
-    /// The operation of the final reads. It is the clients' transaction, unless a model needs the usual read.
+    /// The operation of the final reads: the clients' transaction, unless a check needs the API's plain read.
     pub(super) fn final_read(&self) -> &'static str {
         let mut used = self.operations.iter().filter(|(_, weight)| *weight > 0);
         if !self.sampling.reads_in_transactions()
@@ -87,7 +87,7 @@ impl Workload {
         used.find(|(known, _)| is_transaction(known.f)).map_or(self.read.f, |(known, _)| known.f)
     }
 
-    /// A second attempt of a poll would hide that the first may have consumed messages.
+    /// Whether the operation is never retried. Retrying a poll would hide that the first attempt consumed messages.
     pub(super) fn sends_once(&self, operation: &Operation) -> bool {
         operation.once
             || (operation.f == POLL
@@ -95,12 +95,12 @@ impl Workload {
                 && self.sampling.polls_once())
     }
 
-    /// The hot keys, and then the cold ones.
+    /// All keys: first those that clients compete for, and then the extra keys that are seldom overwritten.
     pub fn all_keys(&self) -> Vec<Value> {
         Values::new(self.nodes, self.keys + self.cold_keys).keys().collect()
     }
 
-    /// Whether its seeds may differ from the default load.
+    /// Whether seeds may vary the load, by adding keys and by slowing clients down during long faults.
     pub(super) fn varies_load(&self) -> bool {
         self.sampling.varies_load() && self.is_external && self.swarm && !self.faults.is_empty()
     }
@@ -112,7 +112,7 @@ pub struct Generator<'a> {
     values: Values,
     cold_keys: Vec<Value>,
     cold_writes: usize,
-    /// The number of operations so far, if the hot keys move on with it.
+    /// The number of operations so far, if that number decides which keys are in use. None otherwise.
     moves: Option<u64>,
 }
 
@@ -124,7 +124,7 @@ impl<'a> Generator<'a> {
             workload.keys + if moves_on { workload.cold_keys } else { 0 },
         )
         .above(Numbers::of(&workload.script).highest());
-        // Other targets keep the plans of their seeds. Their failed writes and appends cause mismatches.
+        // Make some `cas` operations expect a stale value. On built-in targets, failed writes already cause that.
         if workload.target.server().is_some() && workload.sampling.has_stale_comparisons() {
             values.include_stale();
         }
@@ -135,7 +135,7 @@ impl<'a> Generator<'a> {
         Generator { workload, values, cold_keys, cold_writes: 0, moves: moves_on.then_some(0) }
     }
 
-    /// Moves `hot_keys` to where they are after this part of the run.
+    /// With `hot_keys`, slides the window of keys in use to its position at time `at` of a run that lasts until `end`.
     pub fn advance(&mut self, at: Nanos, end: Nanos) {
         if let Some(count) = self.workload.hot_keys {
             self.values.move_on(count, at, end);
@@ -146,7 +146,7 @@ impl<'a> Generator<'a> {
         self.values.next_key(rng)
     }
 
-    /// One of these operations, on a hot key.
+    /// Samples an operation from `mix`, on one of the hot keys, which clients compete for.
     pub fn hot(&mut self, mix: &[(&Operation, u32)], rng: &mut Rng) -> PlannedOperation {
         if let Some(moves) = &mut self.moves {
             *moves += 1;
@@ -172,7 +172,7 @@ impl<'a> Generator<'a> {
         }
     }
 
-    /// A write to the cold key that was written longest ago, if there are any.
+    /// A write to the least recently written of the cold (seldom-overwritten) keys. None if the run has no such keys.
     pub fn cold(&mut self) -> Option<PlannedOperation> {
         let key = self.cold_keys[self.cold_writes.checked_rem(self.cold_keys.len())?].clone();
         let write = self.workload.cold_write()?;
@@ -191,8 +191,8 @@ impl<'a> Generator<'a> {
     }
 }
 
-/// The operations of each client. They start at random times and are dealt to the clients in turn. None depends on
-/// what follows it, so a child begins like its parent.
+/// Samples the operations, which start at random times and go to the clients in turn. No operation depends on later
+/// faults, so a plan that the search derives by changing those faults begins like the original.
 pub(super) fn clients(workload: &Workload, faults: &[PlannedFault], seed: u64) -> Vec<ClientPlan> {
     let mut clients = vec![ClientPlan { operations: Vec::new() }; usize::from(workload.clients)];
     if clients.is_empty() || workload.target.is_clientless() {

@@ -5,7 +5,7 @@ use chaos_node::APIS;
 use chaos_notation::{Diagnostic, Document, Spanned, did_you_mean};
 use chaos_plan::plan::own::{NO_API, OwnOperations, is_reserved};
 
-/// Names that are left out here are reported as unknown later.
+/// Collects the names in `operations` that no client API defines. The loader later rejects any other unknown name.
 pub(super) fn read(document: Document<'_>, file: &File) -> Result<OwnOperations, Diagnostic> {
     let mut own = OwnOperations::default();
     let Some(Spanned { value: target, place }) = &file.target else { return Ok(own) };

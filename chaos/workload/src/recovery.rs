@@ -8,13 +8,13 @@ use chaos_notation::units::Time;
 use chaos_plan::plan::{Overtime, TargetPlan};
 
 pub(super) struct RecoveryTimes {
-    /// A slower recovery is late. That is a violation only if the overtime has a deadline, or there is none.
+    /// The expected recovery time. Exceeding it is a violation only if `overtime` is None or has a deadline.
     pub usual: Nanos,
     pub extends_defaults: bool,
     pub overtime: Option<Overtime>,
     /// The longest timeout that the system may have, which long faults outlast.
     pub assumed_timeout: Option<Nanos>,
-    /// What the health checks of containers add. None if the user has stated a deadline.
+    /// The startup time that containers' health checks allow, filled in later. None if the file states `recovery`.
     pub startup: Option<Nanos>,
 }
 
@@ -29,7 +29,7 @@ impl RecoveryTimes {
             (file.recovery.map_or(defaults.recovery, |Time(time)| time), file.recovery.is_some());
         let expects_lateness =
             file.expect.as_ref().is_some_and(|property| property.value.definition().timed);
-        // chaos knows the timeouts of the protocols that it hosts.
+        // Only external programs get extra time to recover: chaos knows the timeouts of the Rust protocols it hosts.
         let may_be_slow = target.server().is_some() || (is_external && !has_deadline);
         RecoveryTimes {
             usual,
@@ -38,7 +38,7 @@ impl RecoveryTimes {
                 .then_some(Overtime { limit: Overtime::LIMIT, has_deadline }),
             assumed_timeout: match defaults.timeout {
                 Some(timeout) if usual == defaults.recovery => Some(timeout),
-                // A system that recovers within some time has no longer timeout.
+                // A system that must recover within `usual` cannot have a timeout longer than that.
                 _ => (is_external || usual > Defaults::USUAL.recovery).then_some(usual),
             },
             startup: (!has_deadline).then_some(Nanos::ZERO),

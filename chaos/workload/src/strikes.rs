@@ -1,37 +1,35 @@
-//! Draws the strikes of a seed.
+//! Samples the faults of a seed. Each entry of the workload's `faults` is a *source*, which injects faults repeatedly.
 //!
-//! With *swarm testing* (Groce et al., *Swarm Testing*, ISSTA 2012) each seed draws which sources are
-//! on and how hard they strike. Runs with few kinds of faults reach states that runs with all of them
-//! never do.
+//! With *swarm testing* (Groce et al., *Swarm Testing*, ISSTA 2012) each seed samples which sources are enabled, and
+//! their intensity. Runs with few kinds of faults reach states that runs with all of them never do.
 
 use super::Workload;
 use chaos_node::{Nanos, NodeId, Rng};
 use chaos_plan::faults::{Fault, SHORTEST, Source, When, idle, upgrade};
 use chaos_plan::plan::{Moment, PlannedFault};
 
-/// How likely a source is on in a run of a swarm, in millionths.
+/// The probability, in millionths, that swarm testing enables an entry of `faults` in a run.
 const ON: u32 = 550_000;
-/// How likely the strikes of a source are very short, in millionths.
+/// The probability, in millionths, that all faults of one entry of `faults` are very short in a run.
 const BLINK: u32 = 300_000;
-/// How likely a strike of a swarm waits for an election, in millionths. Most strikes do not wait,
-/// because they cause the elections that others wait for.
+/// The probability, in millionths, that a fault waits for an election. It is low, because the faults that do not wait
+/// cause the elections that the others wait for.
 const AT_ELECTIONS: u64 = 150_000;
-/// How likely it waits for an election or for a new leader.
+/// The cumulative probability, in millionths, that a fault waits for an election or for a new leader.
 const AT_EITHER: u64 = 350_000;
-/// How likely it waits for any event.
+/// The cumulative probability, in millionths, that a fault waits for any kind of event.
 const AT_EVENTS: u64 = 550_000;
 
-/// The last message that a fault delayed arrives in this part of the time in which the cluster has to
-/// recover.
+/// Longer message delays are capped at the time in which the cluster must recover, divided by this number.
 const LATEST: u64 = 4;
 
-/// Of so many consecutive seeds of a swarm, one may be fault-free. Such a run shows what fails without faults.
+/// With swarm testing, one seed in this many may have no faults, to show what fails even without them.
 const FAULT_FREE_EVERY: u64 = 10;
 
-/// How often a fault is sampled again until it finds eligible victims.
+/// The maximum number of times that a fault is resampled to find one whose victims' roles allow it.
 const TRIES: usize = 64;
 
-/// A planned fault and where it comes from.
+/// A planned fault, and the entry of the workload's `faults` from which it was sampled.
 pub(super) struct Sampled<'a> {
     pub(super) source: &'a Source,
     pub(super) planned: PlannedFault,
@@ -42,7 +40,7 @@ impl Sampled<'_> {
         self.planned.fault.can_hit(&eligible(workload, self.source))
     }
 
-    /// Whether it is injected whatever the cluster does. An awaited event may never happen.
+    /// Whether the fault is injected whatever the cluster does: it has victims, and waits for no event.
     pub(super) fn is_certain(&self, workload: &Workload) -> bool {
         self.planned.when == Moment::Anytime && self.can_hit(workload)
     }
@@ -55,7 +53,7 @@ pub(super) fn plan(workload: &Workload, seed: u64) -> Vec<Sampled<'_>> {
     for (index, source) in workload.faults.iter().enumerate() {
         let (is_on, varied) = vary(workload, source, &mut swarm);
         if is_on {
-            // Each source has a stream of its own, so that removing one changes no other.
+            // Each entry of `faults` has its own random stream, so that its choices do not affect the others.
             let mut rng = Rng::stream(seed, &format!("schedule {index}"));
             let first = rng.time(Nanos::ZERO..=varied.every);
             let mut planned = strikes(workload, &varied, first, &mut rng);
@@ -75,7 +73,7 @@ pub(super) fn plan(workload: &Workload, seed: u64) -> Vec<Sampled<'_>> {
     faults
 }
 
-/// Makes sure that a fault is injected, if the workload has one that can be.
+/// Ensures that the run has a fault that is certain to be injected, if the workload allows such a fault.
 fn ensure_one<'a>(workload: &'a Workload, faults: &mut Vec<Sampled<'a>>, rng: &mut Rng) {
     if faults.iter().any(|fault| fault.is_certain(workload)) {
         return;
@@ -101,24 +99,23 @@ fn ensure_one<'a>(workload: &'a Workload, faults: &mut Vec<Sampled<'a>>, rng: &m
     }
 }
 
-/// The nodes whose roles allow a fault.
+/// The nodes whose roles allow this kind of fault.
 fn eligible(workload: &Workload, source: &Source) -> Vec<NodeId> {
     let server = workload.target.server();
     let allows = |node: &NodeId| server.is_none_or(|server| server.exposes(*node, source.kind));
     (1..=workload.nodes).map(NodeId).filter(allows).collect()
 }
 
-/// Samples a fault that finds victims among these nodes.
 fn hitting(source: &Source, eligible: &[NodeId], rng: &mut Rng) -> Option<Fault> {
     (0..TRIES).map(|_| source.draw.fault(rng)).find(|fault| fault.can_hit(eligible))
 }
 
-/// When all faults are over.
+/// The time by which all faults must have ended.
 pub(super) fn end(workload: &Workload) -> Nanos {
     workload.duration.saturating_sub(workload.calm)
 }
 
-/// Whether a source is on in this run, and its timing.
+/// Whether this entry of `faults` is enabled in this run, and the entry with this run's frequency and length.
 fn vary(workload: &Workload, source: &Source, rng: &mut Rng) -> (bool, Source) {
     match workload.swarm {
         true => strengthen(source, rng),
@@ -128,11 +125,11 @@ fn vary(workload: &Workload, source: &Source, rng: &mut Rng) -> (bool, Source) {
     }
 }
 
-/// Draws whether the source is on, and then how often and how long it strikes: half to double of what
-/// the workload says, or very briefly. Brief strikes find what a node forgets while others still
-/// remember it. Draws the same number of times in every case.
+/// Samples whether an entry of `faults` is enabled, and scales its interval and length by 0.5 to 2, or makes its faults
+/// very brief. Brief faults find state that a node forgets while its peers still remember it. Every outcome consumes
+/// the same amount of randomness, so that later choices do not shift.
 fn strengthen(source: &Source, rng: &mut Rng) -> (bool, Source) {
-    // A workload with a new version is about that version.
+    // `upgrade` is always enabled, because testing the new version is the purpose of a workload that has one.
     let on = rng.chance(ON) || source.kind == upgrade::KIND.name;
     let every = scale(source.every, rng.within(50..=200));
     let (blink, short, long) = (rng.chance(BLINK), rng.within(2..=20), rng.within(50..=200));
@@ -140,8 +137,8 @@ fn strengthen(source: &Source, rng: &mut Rng) -> (bool, Source) {
     (on, Source { every, lasts, ..source.clone() })
 }
 
-/// Draws how many times longer than the workload says a source delays messages: not at all in half of
-/// the runs, and else up to 16 times. Then messages of one election or lease arrive in a later one.
+/// Samples a factor for the workload's message delays: 1 in half of the runs, and otherwise up to 16. With long delays,
+/// messages from one election or lease arrive during a later one.
 fn lateness(rng: &mut Rng) -> u64 {
     if rng.chance(500_000) { 1 } else { 1 << rng.within(1..=4) }
 }
@@ -150,10 +147,10 @@ fn scale(time: Nanos, percent: u64) -> Nanos {
     time * percent / 100
 }
 
-/// All strikes of one source. All are over at the end, because recovery is checked then.
+/// Samples all faults of one entry of `faults`, from the time `first` on. All end before recovery is checked.
 fn strikes(workload: &Workload, source: &Source, first: Nanos, rng: &mut Rng) -> Vec<PlannedFault> {
     let (end, eligible) = (end(workload), eligible(workload, source));
-    // The idle time begins with the end.
+    // The fault `idle` (a long period without activity) must follow all operations and all other faults.
     let first = if source.kind == idle::KIND.name { end.saturating_sub(SHORTEST) } else { first };
     let (mut faults, mut at) = (Vec::new(), first);
     while at < end {
@@ -162,7 +159,7 @@ fn strikes(workload: &Workload, source: &Source, first: Nanos, rng: &mut Rng) ->
         let mut fault = source.draw.fault(rng);
         let (when, draw) = (moment(workload, source.when.clone(), rng), rng.next_u64());
         if workload.sampling.ensures_faults() && !fault.can_hit(&eligible) {
-            // One that cannot hit stays in the plan, so that its record says why.
+            // If resampling finds no victims either, the fault stays, so that the report says why it was skipped.
             fault = hitting(source, &eligible, &mut Rng::stream(draw, "victims")).unwrap_or(fault);
         }
         faults.push(PlannedFault { at, when, lasts, fault, draw });
@@ -171,7 +168,7 @@ fn strikes(workload: &Workload, source: &Source, first: Nanos, rng: &mut Rng) ->
     faults
 }
 
-/// Draws what a strike waits for. Draws the same number of times in every case.
+/// Samples the event that triggers a fault. It consumes the same amount of randomness even if `when` is set.
 fn moment(workload: &Workload, when: Option<When>, rng: &mut Rng) -> Moment {
     let drawn = match rng.below(1_000_000) {
         0..AT_ELECTIONS => When::Election,
@@ -181,7 +178,7 @@ fn moment(workload: &Workload, when: Option<When>, rng: &mut Rng) -> Moment {
     };
     let drawn = match (workload.target.server(), drawn) {
         (_, drawn) if !workload.sampling.awaits_possible_events() => drawn,
-        // No key says that a node of the user's is a candidate.
+        // A user's server has no way to report that a node is a candidate, so the event would never come.
         (Some(_), When::Election) => When::Anytime,
         (Some(server), When::Leadership) if !server.reports_leaders() => When::Anytime,
         (_, drawn) => drawn,
@@ -196,7 +193,7 @@ fn moment(workload: &Workload, when: Option<When>, rng: &mut Rng) -> Moment {
     }
 }
 
-/// Draws how long after the event it strikes. An election takes half a millisecond, or a hundred times
+/// Samples the delay between a triggering event and its fault. An election takes half a millisecond, or a hundred times
 /// that on slow links, so every order of magnitude from 16 µs to 64 ms is equally likely.
 fn reflex(rng: &mut Rng) -> Nanos {
     let size = 1 << rng.within(4..=15);

@@ -160,7 +160,7 @@ impl TargetSettings {
             || self.status.is_some()
     }
 
-    /// The place of the key that a [`Mistake`] names.
+    /// The location in the file of the key that a [`Mistake`] names.
     fn place_of(&self, key: &str) -> Option<Location> {
         fn place<T>(key: &Option<Spanned<T>>) -> Option<Location> {
             key.as_ref().map(|it| it.place)
@@ -203,7 +203,7 @@ impl TargetSettings {
 }
 
 impl TargetFile {
-    /// Adds or replaces options. `place` is that of the target.
+    /// Adds or replaces target options. `place` is the location of the target in the file.
     pub(super) fn add_options(
         &mut self,
         options: BTreeMap<String, Spanned<Value>>,
@@ -222,7 +222,7 @@ impl TargetFile {
         }
     }
 
-    /// The name of its API, if its client can do further operations.
+    /// The name of the target's client API, if its client (a program or request rules) allows user-defined operations.
     pub(super) fn open_api(&self) -> Option<&str> {
         let TargetFile::Settings(settings) = self else { return None };
         matches!(settings.client.as_ref()?.value, ClientRules::Program(_) | ClientRules::Http(_))
@@ -268,7 +268,7 @@ impl<'de> Deserialize<'de> for TargetFile {
     }
 }
 
-/// Accepts both forms. An untagged enum would too, but loses the places of mistakes.
+/// Deserializes a target from a name or a map. An untagged enum would too, but its errors have no location.
 struct TargetVisitor;
 
 impl<'de> Visitor<'de> for TargetVisitor {
@@ -348,7 +348,7 @@ impl TargetReader<'_> {
             return Err(self.document.mistake(place, message));
         }
         if raw.setup.is_none() && raw.tests.is_none() {
-            // Saved failures name the fingerprints of plans without them.
+            // Only `setup` and `tests` use published ports. Listing them would change the hashes of saved plans.
             project.plan.published.clear();
         }
         // The target's `ready` is for the services that clients talk to.
@@ -360,7 +360,7 @@ impl TargetReader<'_> {
         Ok(())
     }
 
-    /// The target with the first value of each option, and all values of each option.
+    /// Validates the target. Returns it with the first value of each option, and all values that each option lists.
     pub(super) fn target(
         &self,
         raw: Option<Spanned<TargetFile>>,
@@ -410,7 +410,6 @@ impl TargetReader<'_> {
             return Err(self.document.mistake(program.place, message));
         }
         let place = raw.name.as_ref().map_or(place, |name| name.place);
-        // The target checks its own settings.
         for plan in one_at_a_time(&plan, &choices) {
             for nodes in sizes {
                 if let Some(listed) = plan.server().and_then(ServerPlan::listed_nodes)
@@ -508,7 +507,7 @@ impl TargetReader<'_> {
         }
     }
 
-    /// The place of a rule, or of another key below `client`.
+    /// The location in the file of a request rule, or of another key below `client`.
     fn place_in_client(&self, key: &str) -> Option<Location> {
         Tree::parse(self.document.text).ok()?.find("client")?.find(key).map(Tree::place)
     }
@@ -584,7 +583,7 @@ impl TargetReader<'_> {
     }
 }
 
-/// The target with its first values, and then with each other value of each option.
+/// The configurations to validate: `plan`, and a copy of it for each further value that one of its options lists.
 fn one_at_a_time(plan: &TargetPlan, choices: &[(String, Vec<Value>)]) -> Vec<TargetPlan> {
     let with = |key: &String, value: &Value| {
         let mut plan = plan.clone();

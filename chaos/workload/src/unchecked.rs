@@ -10,7 +10,7 @@ use chaos_plan::plan::Property;
 use chaos_plan::plan::server::ServerPlan;
 use std::collections::BTreeSet;
 
-/// For the user's server, phrases such as "expiry (`lease`)".
+/// What the workload does not check in the user's server, as phrases such as "the expiry of locks (`lease`)".
 pub fn unchecked(workload: &Workload) -> Vec<String> {
     let Some(server) = workload.target.server() else { return Vec::new() };
     let checks = |property| workload.oracle.checks.contains(&property);
@@ -53,7 +53,7 @@ fn of_election(server: &ServerPlan) -> impl Iterator<Item = &'static str> {
     ].into_iter().filter(|(is_known, _)| !is_known).map(|(_, phrase)| phrase)
 }
 
-/// What a campaign of this workload may leave untested, although its faults suggest otherwise.
+/// The warnings for what a campaign of this workload may leave untested, such as a failover or a restart.
 pub fn possible_gaps(workload: &Workload) -> BTreeSet<Diagnostic> {
     let faults: Vec<Fault> = workload.sources().flat_map(|source| source.forms()).collect();
     let mut gaps = BTreeSet::new();

@@ -1,6 +1,6 @@
 //! The key `variants`: settings that only make sense together, such as fast clients with short timeouts.
 //!
-//! A variant is loaded as a workload of its own, so that it gets the same checks and messages.
+//! A variant is loaded as a workload of its own, so that it gets the same validation and error messages.
 
 use super::Workload;
 use super::draw::weighted;
@@ -76,7 +76,7 @@ impl Variant {
 }
 
 impl VariantFile {
-    /// Replaces the keys of `file`, and passes it to `load`.
+    /// Overrides the keys of `file` with those of this variant, and passes the result to `load`.
     pub(super) fn load(
         self,
         document: Document<'_>,
@@ -105,7 +105,7 @@ impl VariantFile {
     }
 }
 
-/// The workload with the settings of one of its variants. The rest stays, because callers change it after loading.
+/// The workload with the settings of one sampled variant. Other fields stay, because callers edit them after loading.
 pub(super) fn sample(workload: &Workload, rng: &mut Rng) -> Workload {
     let mut sampled = workload.clone();
     let variants: Vec<_> = workload.variants.iter().map(|it| (it, it.weight)).collect();
@@ -114,7 +114,7 @@ pub(super) fn sample(workload: &Workload, rng: &mut Rng) -> Workload {
     }
     let Variant { skip_checks, workload: own, .. } = weighted(&variants, rng);
     sampled.oracle.checks.retain(|check| !skip_checks.contains(check));
-    // A tour turns it off.
+    // A variant with `tour` ends its runs with nodes cut off, so it does not check that all containers are healthy.
     sampled
         .oracle
         .checks

@@ -1,4 +1,4 @@
-//! What a run records before the faults, and requires again after them.
+//! The baseline: the operations that a run tries before the faults. Those that succeed must succeed again afterwards.
 
 use super::{AllowedLoss, Plan};
 use crate::sample::Sample;
@@ -17,16 +17,16 @@ pub struct Baseline {
     pub streak: u32,
     /// The maximum number of concurrent reads that are sent to a node, after the operations were tried.
     pub concurrency: Option<u8>,
-    /// The baseline of a boot without faults. It replaces the run's own baseline wherever more nodes succeeded in it.
+    /// The results of the same operations in a boot without faults. They replace the run's own if more nodes succeeded.
     pub required: Vec<Sample>,
-    /// Whether a control run has shown that the nodes can boot, so that an exit during this boot counts as a crash.
+    /// Whether another execution showed that the nodes can boot, so that an exit during this boot counts as a crash.
     pub can_boot: bool,
-    /// Whether the cluster kept serving in a control run that killed the nodes which this plan's drill pauses or isolates.
+    /// Whether the cluster kept serving in a re-execution that killed the nodes which this plan pauses or isolates.
     pub survives_death: bool,
 }
 
 impl Plan {
-    /// Skips the wait for a long `may_lose` window before the faults, unless a crash could then lose the writes of `setup`.
+    /// Skips the wait for the initial writes to outlive a long `may_lose` window, unless `setup` writes data to keep.
     pub fn skip_long_window(&mut self) {
         let is_long =
             self.oracle.allowed_loss.and_then(AllowedLoss::window) > Some(Nanos::from_secs(30));

@@ -1,4 +1,4 @@
-//! The boot of an exact run, which many runs share.
+//! The boot (the startup of the cluster) of a deterministic run, which many runs share.
 //!
 //! Runs with the same boot are forks of one snapshot. So they have the same first leader, and their programs
 //! have the same random seeds. Shrinking keeps the boot, whatever else it removes from a plan.
@@ -17,7 +17,7 @@ const BOOTS_PER_DOUBLING: u64 = 10;
 /// The maximum number of a campaign's runs that share one boot.
 const MOST_SHARED: u64 = 32;
 
-/// Pairs of a boot's minimum cost (its `work`) and the number of runs that share such a boot from the start of a campaign.
+/// Pairs of a boot's minimum cost and the number of runs that share one such boot at the start of a campaign.
 const SHARING: [(u64, u64); 2] = [(4_000, 4), (30_000, 8)];
 
 /// What decides the boot of a cluster, besides its target, size, network and timeouts.
@@ -37,7 +37,7 @@ impl Boot {
         SHARING.iter().rfind(|(least, _)| work >= *least).map_or(1, |(_, runs)| *runs)
     }
 
-    /// The boot that the plan specifies, or else the one derived from its seed. Its disks support all faults of the plan, even after edits.
+    /// The plan's boot, by default derived from its seed. Its disks support all faults of the plan, even after edits.
     pub fn of(plan: &Plan) -> Boot {
         let disks = Disks::of(plan);
         match plan.exact.boot.clone() {

@@ -19,7 +19,7 @@ impl Plan {
         }
     }
 
-    /// The client sessions for booting a cluster. Plans with other seeds and clients share that boot, so the clients are unknown.
+    /// The client sessions for a cluster startup that several plans share. Their clients differ, so none is assumed.
     pub fn boot_sessions(&self, seed: u64) -> Sessions {
         Sessions { seed, clients: Clients::UNKNOWN, ..self.sessions() }
     }
@@ -28,7 +28,7 @@ impl Plan {
 /// Whether an operation may be [patient](super::PlannedOperation::patient), which means waiting far beyond its timeout.
 pub fn allows_patience(timeouts: Timeouts, checks: &[Property]) -> bool {
     timeouts == Timeouts::DEFAULT
-        // Only linearizability tolerates late writes: other checks may need all writes to complete soon after the faults.
+        // A patient write may take effect long after the faults. Linearizability allows that, but other checks may not.
         && checks.contains(&Property::LINEARIZABLE)
         && !checks.contains(&Property::AVAILABILITY)
 }

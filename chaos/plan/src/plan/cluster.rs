@@ -17,7 +17,7 @@ pub struct ClusterSpec {
     pub logged_crashes: LoggedCrashes,
     /// The regular expressions that the plan's invariants forbid in the nodes' logs.
     pub never_logged: Vec<String>,
-    /// Whether test commands run against the cluster.
+    /// Whether the user's test commands run against the cluster.
     pub has_template: bool,
     pub sessions: Sessions,
     /// The number of the client that polls the cluster until it serves.

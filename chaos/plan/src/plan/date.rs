@@ -37,8 +37,8 @@ impl Date {
         Nanos(self.offset.to_timestamp(self.local).map_or(0, |it| it.as_nanosecond() as u64))
     }
 
-    /// Samples a start time on a later day: any time, a month's end, just after midnight or just before it, by `seed % 4`. A cluster needs
-    /// seconds to start, and its date stays within a month because its certificates may expire.
+    /// Samples a start time by `seed % 4`: any time, a month's end, just after midnight, or just before it. A cluster
+    /// gets seconds to start before midnight, and a date within a month, because its certificates may expire.
     #[must_use]
     pub(super) fn sample(self, seed: u64, is_test: bool) -> Date {
         let (mut rng, is_even) = (Rng::stream(seed, "date"), (seed / 4).is_multiple_of(2));
@@ -57,7 +57,7 @@ impl Date {
         Date { local: DateTime::from(day) + SignedDuration::from_millis(millis as i64), ..self }
     }
 
-    /// Candidates for shrinking, the simplest first: dates that keep only a part of what distinguishes this date from `ordinary`.
+    /// Simpler dates for shrinking to try, starting with `ordinary`. The others keep only this date's day or time.
     pub fn simplifications(self, ordinary: Date) -> Vec<Date> {
         let (day, time) = (self.local.date(), self.local.time());
         let (usual_day, usual_time) = (ordinary.local.date(), ordinary.local.time());

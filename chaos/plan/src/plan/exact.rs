@@ -1,4 +1,4 @@
-//! The part of a plan that only exact runs use.
+//! The part of a plan that only deterministic runs (`--exact`) use.
 
 use super::{Boot, Machine};
 use chaos_node::Nanos;
@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 /// The settings of deterministic mode. The simulator and real-time runs ignore them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ExactPlan {
-    /// The boot that the run shares with other runs. If None, it is derived from the seed.
+    /// The cluster startup, whose snapshot the run shares with other runs. If None, it is derived from the seed.
     pub boot: Option<Boot>,
     /// The changes of the random seed during the run, in order of time.
     pub noise: Vec<Noise>,

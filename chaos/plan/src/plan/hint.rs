@@ -12,7 +12,7 @@ use std::net::Ipv4Addr;
 pub struct LeaderHints {
     directory: Directory,
     addresses: Vec<Ipv4Addr>,
-    /// Whether the program seems to count its nodes from 0.
+    /// Whether the program seems to count its nodes from 0, so that `node-0` means n1.
     is_zero_based: bool,
 }
 
@@ -31,7 +31,7 @@ impl LeaderHints {
         let hint = hint.trim_matches(|c: char| c.is_whitespace() || "\"'().,;".contains(c));
         match self.directory.find(hint) {
             None if !hint.contains(['.', ':']) => self.by_number(hint, from),
-            // If the nodes run on localhost, the directory lacks their assigned addresses, which only clients use.
+            // Nodes that run on localhost are listed as 127.0.0.1, so also try the addresses that clients use.
             None => {
                 let ip: Ipv4Addr = hint.split(':').next()?.parse().ok()?;
                 self.addresses.iter().position(|it| *it == ip).map(|index| NodeId(index as u16 + 1))
@@ -40,8 +40,8 @@ impl LeaderHints {
         }
     }
 
-    /// Finds a node by the number at the end of `name`. A node redirects neither to itself nor to a node that does not exist, so such a
-    /// result switches the guess between counting from 0 and from 1.
+    /// Finds a node by the number at the end of `name`. If that yields the redirecting node `from` or a node that does
+    /// not exist, the guess switches between counting from 0 and counting from 1.
     fn by_number(&mut self, name: &str, from: NodeId) -> Option<NodeId> {
         let prefix = name.trim_end_matches(|c: char| c.is_ascii_digit());
         let number: u16 = name[prefix.len()..].parse().ok().filter(|_| prefix != "-")?;

@@ -295,12 +295,12 @@ impl HttpRules {
         self.missing == not_found()
     }
 
-    /// The statuses of `refused` that blame the request, and not the server.
+    /// The 4xx statuses in `refused`, which blame the request and not the server.
     pub fn client_errors(&self) -> impl Iterator<Item = u16> {
         self.refused.iter().filter_map(|it| it.status).filter(|status| (400..500).contains(status))
     }
 
-    /// The details of all requests that have any.
+    /// The details of all requests that the workload writes as a map, and not as a plain string.
     pub fn details(&self) -> impl Iterator<Item = &DetailedRule> {
         self.operations().values().flat_map(Rule::steps).filter_map(Rule::details)
     }
@@ -315,7 +315,7 @@ impl HttpRules {
         self.headers.values().chain(of_rules).flat_map(|text| names(text))
     }
 
-    /// Whether the first request for a key creates its object.
+    /// Whether there is a `create` rule, which makes the server's object for a key when the key is first used.
     pub fn creates_objects(&self) -> bool {
         self.operations().contains_key("create")
     }

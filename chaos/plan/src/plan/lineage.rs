@@ -7,7 +7,7 @@ use std::fmt;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Lineage {
-    /// The run's id: the seed whose place this plan takes in its campaign.
+    /// The run's id in its campaign: the seed that would have run if the search had not proposed this plan.
     pub id: u64,
     /// The name of the search strategy that proposed the plan.
     pub strategy: String,
@@ -36,7 +36,7 @@ impl Plan {
         self.id.lineage.as_ref().map_or(format!("seed {}", self.id.seed), Lineage::to_string)
     }
 
-    /// The id of the plan's run in a campaign. The seed is not unique, because a child run has the seed of its parent.
+    /// The id of the plan's run in a campaign. The seed is not unique: a plan derived from another keeps its seed.
     pub fn run_id(&self) -> u64 {
         self.id.lineage.as_ref().map_or(self.id.seed, |lineage| lineage.id)
     }

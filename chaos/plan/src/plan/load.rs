@@ -14,7 +14,7 @@ pub struct Load {
     pub max_value_size: u32,
     /// The test commands that the operations name, if the target has no client API.
     pub template: Option<Template>,
-    /// If several tests fail, the [flaw](crate::facts::notes::flaw) that identifies the one whose failure is reported.
+    /// If several tests fail, the name (as a [flaw](crate::facts::notes::flaw)) of the test whose failure is reported.
     pub focus: Option<String>,
     /// The keys that are read at the end of the run.
     pub final_reads: Vec<Value>,
@@ -24,7 +24,7 @@ pub struct Load {
     pub read_nodes: ReadNodes,
     /// The name of the operation that reads a key, and so shows that the cluster serves.
     pub read: String,
-    /// The name of the operation that writes a value in the drill, if the API has one.
+    /// The operation, if any, that writes a value to test that the cluster serves while some nodes stay down.
     pub write: Option<String>,
     /// The names of the operations that the consistency model does not cover.
     pub unmodelled: Vec<String>,
@@ -59,7 +59,7 @@ pub enum ReadNodes {
 }
 
 impl Plan {
-    /// The only node that this client uses, if clients are sticky. The client of the final reads may use any.
+    /// The only node that this client uses, if `sticky` is set. The client that does the final reads may use any node.
     pub fn home_of(&self, client: usize) -> Option<NodeId> {
         (self.load.policy.sticky && client < self.load.clients.len())
             .then(|| NodeId(client as u16 % self.serving() + 1))
@@ -122,12 +122,12 @@ impl Plan {
             [..self.load.final_reads.len().min(self.load.timed_keys.unwrap_or(usize::MAX))]
     }
 
-    /// The operations that must succeed after the drill has killed a node: the final reads, and a write. The
-    /// write needs a majority, and the reads after the next kill show whether it was lost.
+    /// The operations that must succeed after each kill in the final test with nodes down: the final reads, and a
+    /// write. The write needs a majority, and the reads after the next kill show whether it was lost.
     pub fn after_death(&self, death: usize) -> Vec<PlannedOperation> {
         let mut operations = self.last_reads();
         if let (Some(write), Some(key)) = (&self.load.write, self.load.final_reads.first()) {
-            // With transactions, write to a key that none of them reads: they must not see a value that no transaction wrote.
+            // Write to a key that no transaction reads, or a transaction would see a value that no transaction wrote.
             let unused = Value::from(chaos_node::behaviour::Probe::KEY);
             let key = if self.reads_in_transactions() { &unused } else { key };
             // The value is unique, because clients only write smaller numbers.
@@ -138,7 +138,7 @@ impl Plan {
         operations
     }
 
-    /// The number of operations that the script submits.
+    /// The total number of operations in the script's `submit` steps.
     pub fn submitted(&self) -> usize {
         let count = |step: &ScriptStep| match &step.act {
             Act::Submit { operations, .. } => operations.len(),

@@ -9,7 +9,7 @@ pub const CREATE: &str = "create";
 /// The placeholder for the cursor of a paginated list.
 pub const NEXT: &str = "next";
 
-/// Each [`Api::handle`]: an operation that returns a handle, and one that needs it. A lock's handle is also needed to renew the lock.
+/// Pairs of an operation that returns an id ([`Api::handle`]) and an operation that needs it, such as a lock's renewal.
 pub fn handles() -> impl Iterator<Item = (&'static str, &'static str)> {
     Api::all().filter_map(|api| api.handle).chain([(ACQUIRE, RENEW)])
 }
@@ -22,7 +22,7 @@ pub fn offers(rules: &HttpRules, f: &str) -> bool {
     rule(rules, Api::variant(f).map_or(f, |variant| variant.needs)).is_some()
 }
 
-/// Whether the rule of this operation names one of the [`handles`], by `${id}` or by a captured value.
+/// Whether the rule of `f` uses an id that another operation returned (see [`handles`]), as `${id}` or a capture.
 pub fn needs_handle(rules: &HttpRules, f: &str) -> bool {
     let has = |place| rule(rules, f).is_some_and(|rule| rule.has(place));
     let names_handle = || match offers(rules, CREATE) {

@@ -1,6 +1,6 @@
 //! The virtual machine of a deterministic run (`--exact`): its CPUs, its clock, and the events that its kernel injects.
 //!
-//! The kernel samples single events from the plan's seed, and gives each an id. A shrunk plan lists the events that its failure needs.
+//! The kernel samples events, such as preemptions, from the seed. A shrunk plan lists the ids of those that it needs.
 
 use super::{Boot, Date, Plan};
 use chaos_node::{Nanos, Rng};
@@ -65,10 +65,10 @@ pub struct Machine {
     /// If set, the kernel injects only the sampled events (such as preemptions) with these ids. Shrinking reduces this list.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub events: Option<Vec<u32>>,
-    /// The busy loops that an execution found. None until an execution has looked for loops or, without preemption, has found a loop.
+    /// The busy loops that an execution found. None before the first execution or, without preemption, the first loop.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub loops: Option<Vec<BusyLoop>>,
-    /// Whether shrinking has shown that the failure needs each dimension that is still varied, though perhaps not each event.
+    /// Whether shrinking has shown that the failure needs each remaining variation, though perhaps not each event.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub narrowed: bool,
     /// Whether shrinking has shown that the failure needs every remaining dimension and event.
@@ -130,11 +130,11 @@ impl Machine {
         plan.exact.machine.as_deref().cloned().unwrap_or_else(unnamed)
     }
 
-    /// Samples a machine from the plan's seed. Dimensions recur with different periods, so that a few consecutive seeds cover all.
+    /// Samples a machine from the seed. Each variation recurs at its own period, so a few consecutive seeds cover all.
     pub fn varied(plan: &Plan, ordinary_start: Date) -> Machine {
         let (seed, is_test) = (plan.id.seed, plan.target.is_test());
         let mut rng = Rng::stream(seed, "machine");
-        // Threads are delayed only on request: a cluster's checks allow for the faults `slow` and `pause`, but not for other delays.
+        // Delay threads only in preemptive plans: checks allow for the faults `slow` and `pause`, but no other delay.
         let is_delayed = plan.is_preemptive();
         let every = |period: u64, sizes: &[u64]| {
             (is_delayed && seed.is_multiple_of(period))
@@ -203,7 +203,7 @@ impl Plan {
         self.exact.preemption || self.target.is_test()
     }
 
-    /// Whether a deterministic run of this plan treats any long computation as a busy loop. Other plans need more evidence of a loop.
+    /// Whether a deterministic run of this plan takes any long computation for a busy loop, without further evidence.
     pub fn has_loops(&self) -> bool {
         self.exact.machine.is_some() && self.is_preemptive()
     }

@@ -10,7 +10,7 @@ use std::net::Ipv4Addr;
 use std::slice;
 
 const PLACEHOLDERS: [&str; 7] = ["id", "number", "index", "name", "ip", "port", "peer_port"];
-/// The first candidate for the peer port if the workload fixes other ports. It is below the ports that chaos assigns.
+/// The first port to try for peer traffic if the workload fixes other ports. It is below those that chaos assigns.
 const FIXED_PEER_PORT: u16 = 9_901;
 
 /// The port of one node on localhost, or all of its ports. The first is for clients.

@@ -33,8 +33,8 @@ pub struct Oracle {
 }
 
 impl Plan {
-    /// How soon a connected majority must have a leader while faults last. None if the network itself
-    /// loses messages, or is slow: then no majority is connected.
+    /// How soon a connected majority must have a leader while faults last. None if the network loses messages or is
+    /// slow even without faults, because no majority then counts as connected.
     pub fn failover(&self) -> Option<Nanos> {
         let time = self.oracle.failover.unwrap_or(self.oracle.recovery / 3);
         let LinkParams { delay, jitter, loss, .. } = self.schedule.network;

@@ -36,7 +36,7 @@ impl OwnOperations {
         self.names.is_empty()
     }
 
-    /// An API with these operations added. Profiles are static, so each distinct one is leaked once.
+    /// Returns `api` with these operations added. A `Profile` is `'static`, so each distinct result is leaked once.
     pub fn extend(&self, api: &'static Profile) -> &'static Profile {
         type Key = (&'static str, usize, OwnOperations);
         static PROFILES: Mutex<BTreeMap<Key, &Profile>> = Mutex::new(BTreeMap::new());

@@ -13,7 +13,7 @@ use chaos_node::{Nanos, NodeId};
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
 
-/// Stands for a duration that is not known yet: the `duration` of a head, and `lasts` of a fault in a part.
+/// Stands for a duration that the run has not been told yet: the plan's `duration`, or a fault's `lasts`.
 pub const OPEN_ENDED: Nanos = Nanos::MAX;
 
 /// The operations and faults of a plan that fall into one interval of time.
@@ -29,7 +29,7 @@ pub struct Part {
     pub ending: Option<LastPart>,
 }
 
-/// The end of a plan: when its faults end, and its drill or tour.
+/// The end of a plan: when its faults end, and the final test with nodes killed (`drill`) or cut off (`tour`).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LastPart {
     pub duration: Nanos,
@@ -44,7 +44,7 @@ pub struct Parts {
     faults: VecDeque<(Nanos, PlannedFault)>,
     lengths: VecDeque<(Nanos, (usize, Nanos))>,
     ending: Option<LastPart>,
-    /// The steps after those of the head, in the groups that a run asks for.
+    /// The script's steps that the run did not get at its start, in the groups in which it requests them.
     pub steps: Vec<Vec<ScriptStep>>,
 }
 
@@ -52,7 +52,7 @@ pub struct Parts {
 const STEP_FRACTION: usize = 64;
 
 impl Plan {
-    /// Splits the plan into its head and the rest. Both omit `noise` and `machine`. A script that the user wrote stays whole in the head.
+    /// Splits the plan into its *head*, which a run needs at its start, and the rest. Both omit `noise` and `machine`.
     pub fn split(&self) -> (Plan, Parts) {
         use std::mem::{replace, take};
         let mut head = self.clone().with_lineage(None);
@@ -85,7 +85,7 @@ impl Plan {
         (head, Parts { operations, faults, lengths, ending, steps: Vec::new() })
     }
 
-    /// Splits the script into groups, the first of which goes into the head. A `watch` stays in one group with the fault that it triggers.
+    /// Splits the script into the groups that a run receives. A `watch` stays in one group with the fault it triggers.
     fn groups_of_steps(&self) -> Vec<Vec<ScriptStep>> {
         let (mut groups, mut group) = (Vec::new(), Vec::new());
         let (mut length, mut is_watching) = (self.steps_in_head(), false);
@@ -104,7 +104,7 @@ impl Plan {
         groups
     }
 
-    /// The number of steps in the head: enough to show whether the script is a loop, and all for which the cluster must be prepared.
+    /// How many steps a run gets at its start: enough to recognize a loop, and all that the boot must prepare for.
     fn steps_in_head(&self) -> usize {
         let needs_preparation = |step: &ScriptStep| match &step.act {
             Act::Inject { fault, .. } => fault.affects_syncs(),

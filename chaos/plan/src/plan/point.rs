@@ -1,4 +1,4 @@
-//! A class of I/O points: the moments between two kinds of operations of one thread. See `backend/kernel/points.c`.
+//! I/O points: moments for faults, each between two I/O operations of one thread. See `backend/kernel/points.c`.
 
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -34,7 +34,7 @@ const ALL: [(Io, &str, &str); 8] = [
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct IoOperation {
     pub io: Io,
-    /// A file's name with `#` for numbers and `*` for random parts, nothing for a directory, or the size of a message in a word.
+    /// A file's name (`#` for numbers, `*` for random parts), empty for a directory, or a word for a message's size.
     object: String,
 }
 
@@ -45,8 +45,8 @@ pub struct IoPoint {
     /// The operation that precedes the point. None if `before` is the thread's first operation.
     pub after: Option<IoOperation>,
     pub before: IoOperation,
-    /// Which of the node's points of this class triggers a fault, counted from 1 since the plan's start; earlier points are skipped. With
-    /// 0, any point of the class matches.
+    /// The fault is injected when the node passes between these two operations for the nth time since the plan's start,
+    /// counted from 1. With 0, any occurrence triggers the fault.
     pub occurrence: u32,
 }
 

@@ -22,8 +22,8 @@ pub struct Schedule {
     pub ignores_roles: bool,
     pub wait: Wait,
     pub ending: Ending,
-    /// How a drill (taking nodes away to test that the rest serve) removes its victims. None means a kill. This is not part of `ending`,
-    /// because a script can start a drill too.
+    /// How the victims are removed in a drill, the test that the cluster serves while some nodes stay down. None means
+    /// a kill. This is not part of `ending`, because a script can start a drill too.
     pub silence: Option<Silence>,
 }
 
@@ -36,8 +36,8 @@ pub struct Start {
     pub is_empty: bool,
     /// Whether the nodes boot with the version that `upgrade` names, to test whether that version fails even without an upgrade.
     pub is_upgraded: bool,
-    /// Whether the faults begin at once, while the initial writes are still recent enough for `may_lose` to excuse their loss. Another run
-    /// of the campaign waits until those writes are older.
+    /// Whether the faults begin at once, while `may_lose` still allows the loss of the initial writes. Another run of
+    /// the campaign waits until those writes are older.
     pub stays_recent: bool,
 }
 
@@ -92,7 +92,7 @@ pub enum Moment {
     /// The fault is injected `reflex` after an event of a random kind that nodes have reported before. Each
     /// kind is equally likely, so that rare events are hit as often as frequent ones.
     AnyEvent { reflex: Nanos },
-    /// The fault is injected while a thread of this node is suspended at its next matching I/O point. Only exact runs support this.
+    /// The fault is injected while a thread of `node` is suspended between two I/O operations. Needs `--exact`.
     Point { node: NodeId, point: IoPoint },
     /// The fault is injected during the boot. Its time counts from when all nodes listen on a port.
     Startup,

@@ -18,7 +18,7 @@ pub const MOST_SUBMITTED: usize = 20_000;
 
 /// The unit of time in a [scaled](ScriptStep::scaled) step: this duration is replaced by the measured time of one failover.
 pub const FAILOVER: Nanos = Nanos::from_secs(1);
-/// How many failover times a churn run (which deposes leader after leader) waits for a new leader before it continues anyway.
+/// How many failover times a run that deposes leader after leader waits for a new leader before it continues anyway.
 pub const ELECTION_LIMIT: u64 = 6;
 /// The lower bound of a measured failover time. A leaderless system would otherwise seem to fail over at once.
 const SHORTEST_FAILOVER: Nanos = Nanos::from_millis(100);
@@ -40,7 +40,7 @@ pub struct ScriptStep {
     /// The step's line in the workload file, or 0 if chaos generated the step.
     pub line: u64,
     pub act: Act,
-    /// Whether the step's times are in units of [`FAILOVER`]. The run's first fault measures a failover: it lasts until another node leads.
+    /// Whether the step's times are multiples of a failover ([`FAILOVER`]), as timed during the run's first fault.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub scaled: bool,
 }
@@ -77,7 +77,7 @@ impl ScriptStep {
     }
 }
 
-/// The time of a failover, according to the first fault of a run with [scaled](ScriptStep::scaled) steps.
+/// The time of a failover, for [scaled](ScriptStep::scaled) steps: the `first` fault lasts until another node leads.
 pub fn measured_failover(first: &FaultRecord) -> Option<Nanos> {
     Some(first.ended?.saturating_sub(first.attempted).max(SHORTEST_FAILOVER))
 }
@@ -195,7 +195,7 @@ pub enum Act {
     Drill {
         victims: Vec<NodeSpec>,
     },
-    /// As soon as one of these nodes reaches one of these points, the script skips to its next [`Act::Inject`].
+    /// As soon as one of these nodes reaches one of these I/O points, the script skips to its next [`Act::Inject`].
     Watch {
         of: Selection,
         points: Vec<IoPoint>,
@@ -217,7 +217,7 @@ pub enum Condition {
     Responding,
     /// The operations of the last [`Act::Load`] are over.
     Idle,
-    /// The faults that steps have ended are over: their commands and their nodes have exited.
+    /// The faults that earlier steps ended are fully over: their commands and their nodes have exited.
     Healed,
 }
 

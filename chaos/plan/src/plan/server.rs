@@ -94,7 +94,7 @@ pub struct ServerPlan {
     /// Variables of the environment that nodes and client programs get.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub env: Vec<String>,
-    /// Regular expressions for log lines, each with the promise that a node makes by printing such a line.
+    /// Regular expressions for log lines, each with a promise such as `term >= $1`, which the node must then keep.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub promises: BTreeMap<String, String>,
     /// The kinds of nodes, if they differ. The first role has the first nodes, and clients talk to it.
@@ -358,7 +358,7 @@ impl ServerPlan {
             || self.test.is_some()
             || self.tests.is_some()
             || self.templates.is_some();
-        // Containers get health checks instead, and may have the key `leader` only to aim faults at the leader.
+        // Containers without clients get health checks instead. They may set `leader` only to aim faults at it.
         !has_load && self.reports_leaders() && (self.reports_step_downs() || !self.has_containers())
     }
 
@@ -456,7 +456,7 @@ impl ServerPlan {
     pub fn has_one_key(&self) -> bool {
         let names_key =
             |(f, rule): (&String, &Rule)| f == "create" || is_transaction(f) || rule.has("key");
-        // A header that reads do not get, such as an idempotency key, cannot select the object.
+        // A header such as an idempotency key also names `${key}`, but cannot select the object: reads do not get it.
         let selects = |header: &String| {
             PLACEHOLDERS.iter().all(|it| header.contains(&format!("${{{it}}}")) == (*it == "key"))
         };
@@ -495,7 +495,7 @@ pub struct Mistake {
 /// How clients talk to the user's server.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum ClientRules {
-    /// There are no clients. Only elections, containers and test commands do without them.
+    /// There are no clients, as in a test of leader election, of containers' health, or with test commands.
     #[default]
     None,
     /// This command starts a client, which gets requests as lines of JSON.

@@ -10,7 +10,7 @@ use std::fmt;
 pub struct Size {
     /// The number of operations of clients and of the script, without the final reads.
     pub operations: usize,
-    /// The number of faults, including each victim of the drill and each majority of the tour.
+    /// The number of faults. Each node killed and each partition made in the final tests of serving counts as one.
     pub faults: usize,
     /// The number of steps of the script.
     #[serde(default, skip_serializing_if = "no_steps")]
@@ -31,12 +31,12 @@ impl Size {
         self.operations <= 10 && self.faults <= 3
     }
 
-    /// Measures a plan. The body of a loop counts once, and its `repeat` as one step. A burst is one step with many operations.
+    /// Measures a plan. A loop's body counts once, plus one step for `repeat`. A burst of equal sends is one step.
     pub fn of(plan: &Plan) -> Size {
         let parts = plan.folded_round();
         let is_loop = parts.iter().map(|part| part.len()).sum::<usize>() < plan.script().len();
         let plan = if is_loop { &plan.clone().with_script(parts.concat()) } else { plan };
-        // Idle clients are not counted: shrinking may have to keep them, because the others' random choices depend on their numbers.
+        // Idle clients are not counted: shrinking may have to keep them, because a client's index seeds its choices.
         let busy = plan.load.clients.iter().filter(|client| !client.operations.is_empty()).count();
         let has_steps = !plan.script().is_empty();
         Size {
@@ -56,7 +56,7 @@ impl fmt::Display for Size {
         let s = |number: usize| if number == 1 { "" } else { "s" };
         let (events, kind) = if *steps > 0 { (*steps, "step") } else { (*faults, "fault") };
         let plural = s(usize::from(*nodes));
-        // Do not print "0 operations": the run still has those of the baseline and the final reads, which are not counted.
+        // Do not print "0 operations": chaos still sends its own before and after the faults, which are not counted.
         if (*operations, *clients) == (0, 0) {
             return write!(f, "{events} {kind}{} and {nodes} node{plural}", s(events));
         }

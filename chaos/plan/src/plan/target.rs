@@ -170,7 +170,7 @@ impl TargetPlan {
         self.name == other.name && self.system == other.system
     }
 
-    /// The configuration of n1, to check the target's settings.
+    /// The configuration of n1 in a cluster of this size, with which the target's settings are validated.
     pub fn first_node(&self, nodes: u16) -> NodeConfig {
         NodeConfig {
             id: NodeId(1),

@@ -1,7 +1,7 @@
 //! The user's test commands: the one of `chaos test`, a project's suite, or those of a test template in the convention of Antithesis.
 //!
-//! Drivers are operations of the plan's clients, named after their files. So they are sampled, recorded and shrunk as other
-//! operations are. The backend runs the first and the last command itself, before and after the faults.
+//! A template's *driver* commands generate load. They are operations of the plan's clients, so they are sampled,
+//! recorded and shrunk like others. The backend itself runs the commands that precede and follow the faults.
 
 use chaos_node::{Nanos, NodeId};
 use schemars::JsonSchema;
@@ -96,8 +96,8 @@ pub enum Templates {
 #[serde(deny_unknown_fields)]
 pub struct Template {
     pub name: String,
-    /// At most one command is `eventually` or `finally`. Of several `first` commands only the earliest runs: the others mark their nodes as
-    /// [main drivers](Template::is_main_driver).
+    /// At most one command is `eventually` or `finally`. Only the earliest `first` command runs. The others identify
+    /// containers whose main process is itself the test: the [main drivers](Template::is_main_driver).
     pub commands: Vec<TestCommand>,
     /// Additional environment variables for all commands.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
@@ -172,8 +172,8 @@ impl Template {
         self.commands.iter().find(|command| command.kind == kind)
     }
 
-    /// Whether the main process of a container is itself the test, which a `first_` command only triggers. A template with a final command
-    /// is a complete test, so its servers and declared workers do not count as drivers.
+    /// Whether a container's main process is itself the test, which a `first_` command only triggers. In a template
+    /// with a final command, that command decides the test, so long-running services do not count.
     pub fn is_main_driver(&self, node: NodeId, is_service: bool) -> bool {
         let is_its_first = |command: &TestCommand| {
             command.kind == CommandKind::First && command.node == Some(node)
@@ -182,7 +182,7 @@ impl Template {
         !self.has_load() && !stays && self.commands.iter().any(is_its_first)
     }
 
-    /// Whether any command runs under faults.
+    /// Whether any command runs while faults are injected, and not only before or after them.
     pub fn has_load(&self) -> bool {
         use CommandKind::{Eventually, Finally, First};
         self.commands.iter().any(|command| !matches!(command.kind, First | Eventually | Finally))
@@ -193,7 +193,7 @@ impl Template {
         kinds.into_iter().any(|kind| self.of_kind(kind).is_some())
     }
 
-    /// Whether running driver commands are killed when the faults end. A singleton driver is the whole test, so it may finish.
+    /// Whether load commands are killed when the faults end. A `singleton_driver_` is the whole test, so it may finish.
     pub fn interrupts_drivers(&self) -> bool {
         self.of_kind(CommandKind::Eventually).is_some()
             && self.of_kind(CommandKind::Singleton).is_none()
@@ -201,7 +201,7 @@ impl Template {
 }
 
 impl super::Plan {
-    /// The test that shrinking has selected, if the others need not run.
+    /// The only test that needs to run, if shrinking has selected one from the test command's suite.
     #[doc(hidden)]
     pub fn only_test(&self) -> Option<String> {
         self.load.template.as_ref()?.env.get(ONLY_TEST).cloned()

@@ -1,6 +1,6 @@
 //! Converts a generated script into a fixed schedule of operations and faults, with the times of one of its executions.
 //!
-//! Shrinking can move and remove single operations of a fixed schedule, and a control run needs the load without the faults.
+//! Shrinking needs a fixed schedule to move single operations, and so does a re-execution of the load without faults.
 
 use super::script::Act;
 use super::{Ending, Moment, Plan, PlannedFault, PlannedOperation};
@@ -75,7 +75,7 @@ impl Plan {
                     && to_checker(&op.key) == operation.key()
                     && (op.value == Value::Nil || to_checker(&op.value) == call.value)
             };
-            // Operations start in the script's order, so search from the last match. Only one with a value is unique enough to move `last`.
+            // Calls follow the script's order, so search from the last match. Only a unique value may advance `last`.
             let Some(index) = (last..all.len()).chain(0..last).find(is_it) else { continue };
             let planned = all[index];
             if planned.op.value != Value::Nil {

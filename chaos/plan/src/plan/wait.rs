@@ -4,7 +4,7 @@ use super::Plan;
 use chaos_node::Nanos;
 use serde::{Deserialize, Serialize};
 
-/// How long a run waits for recovery. By default it waits for the oracle's `recovery`, and no longer.
+/// How long a run waits for recovery. By default it waits for the workload's `recovery`, and no longer.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Wait {
     /// The startup time that the containers' health checks allow. The run waits for the longer of this time and `recovery`.
@@ -17,11 +17,11 @@ pub struct Wait {
     /// Whether a run stops waiting once it has a violation that waiting cannot undo. False if the workload
     /// accepts known findings, because an accepted one must not hide a second failure.
     pub ends_at_violation: bool,
-    /// Whether the final reads repeat until replicas converge. `settle` is then a default that says when they begin, and no deadline.
+    /// Whether the final reads repeat until replicas converge. `settle` then only says when the first of them begin.
     pub awaits_convergence: bool,
-    /// Whether a long wait continues without advancing the nodes' date, to test whether such a jump itself caused a failure.
+    /// Whether a long wait leaves the nodes' date alone, to test whether advancing the date had caused a failure.
     pub keeps_date: bool,
-    /// Whether a control run without faults kept its data when the date advanced, so that expiry cannot explain lost data.
+    /// Whether a re-execution without faults kept its data when the date advanced, so that expiry explains no loss.
     pub survives_date_jump: bool,
 }
 
@@ -31,8 +31,8 @@ pub struct Wait {
 pub struct Overtime {
     /// The minimum time after the last fault for which a run waits before it gives up.
     pub limit: Nanos,
-    /// Whether the user has stated `recovery`. Then only the final drain (collecting queued messages and jobs) keeps waiting, to
-    /// distinguish late work from lost work.
+    /// Whether the workload states `recovery`. If so, the extra time is used only to collect queued messages and jobs
+    /// at the end of the run, to distinguish late work from lost work.
     pub has_deadline: bool,
 }
 
@@ -66,7 +66,7 @@ impl Wait {
     #[must_use]
     pub fn updated(self, present: Wait) -> Wait {
         Wait {
-            // A plan that was saved without a wait beyond `recovery` keeps its deadline.
+            // A plan that was saved without extra time beyond `recovery` gets none, so `recovery` stays its deadline.
             overtime: self.overtime.and(present.overtime),
             whole_limit: None,
             ends_at_violation: self.ends_at_violation && present.ends_at_violation,

@@ -1,4 +1,4 @@
-//! The steps as a workload file has them. Their documentation is the schema.
+//! The `steps` of a workload file, as they are written. The doc comments here become the JSON Schema.
 
 use chaos_node::Value;
 use chaos_notation::units::{Percent, Time};

@@ -1,8 +1,8 @@
 //! Scripts: the `steps` of a workload say what happens one after the other, and what must be seen.
 //!
-//! A step has three forms. In the file it is a `StepFile`, whose documentation is the schema. In a
-//! [`Workload`] it is a [`Part`], which may leave something for the seed to draw. In a plan it is a plain
-//! [`ScriptStep`] with the line on which it was written. `Script` of `chaos-run` plays it.
+//! A step has three forms. In the file it is a `StepFile`, whose documentation is the schema. In a [`Workload`] it is a
+//! [`Part`], which may leave random choices to the seed. In a plan it is a plain [`ScriptStep`] with the line on which
+//! it was written. `Script` in `chaos-run` executes it.
 
 mod file;
 mod reader;
@@ -19,11 +19,11 @@ use chaos_node::{Nanos, Op, Rng, Value, Values};
 use chaos_plan::faults::Source;
 use chaos_plan::plan::script::{Act, NodeRef, ScriptStep, Selection};
 
-/// A part of a script in a workload.
+/// A step of a workload's script, or a group of steps, before the seed has made its random choices.
 #[derive(Clone, Debug)]
 pub enum Part {
     Step(ScriptStep),
-    /// Injects a fault whose form the seed samples.
+    /// Injects a fault whose parameters each seed samples.
     Inject {
         line: u64,
         source: Source,
@@ -47,7 +47,7 @@ pub enum Part {
     /// Submits `count` writes of new values, each of `bytes` bytes or more.
     Submit {
         line: u64,
-        /// The operation that writes.
+        /// The name of the write operation, such as `put`.
         f: &'static str,
         to: Option<NodeRef>,
         count: u16,
@@ -57,14 +57,13 @@ pub enum Part {
         times: u16,
         parts: Vec<Part>,
     },
-    /// Happens with this probability.
+    /// Runs `parts` with the probability `chance`, in millionths.
     Maybe {
         chance: u32,
         parts: Vec<Part>,
     },
 }
 
-/// The faults of all `inject` steps.
 pub(super) fn sources(parts: &[Part]) -> Vec<&Source> {
     let mut all = Vec::new();
     for part in parts {
@@ -77,7 +76,7 @@ pub(super) fn sources(parts: &[Part]) -> Vec<&Source> {
     all
 }
 
-/// The longest time for which its steps can wait or watch, without those that end at an event.
+/// The longest total time of the script's waits. Steps that end at an event, such as `await`, do not count.
 pub(super) fn waits(parts: &[Part]) -> Nanos {
     let time = |part: &Part| match part {
         Part::Step(step) => match step.act {
@@ -104,7 +103,7 @@ pub(super) fn has_faults(parts: &[Part]) -> bool {
     })
 }
 
-/// The steps of a seed.
+/// Expands the workload's script into plain steps: unrolls `repeat`, and samples all random choices.
 pub(super) fn unroll(workload: &Workload, rng: &mut Rng) -> Vec<ScriptStep> {
     let values = Values::new(workload.nodes, workload.keys)
         .above(Numbers::of(&workload.script).highest_stated);
@@ -176,7 +175,7 @@ impl Unrolled<'_> {
         let padded =
             |text: String, width: usize| "0".repeat(width.saturating_sub(text.len())) + &text;
         let value = Value::Text(match self.workload.target.server() {
-            // The default rules of its client read only numbers. No other write has so high a one.
+            // A client's default rules parse only numbers. No other write uses a number as high as 90000000.
             Some(_) => format!("9{}", padded(self.written.to_string(), width.max(8) - 1)),
             None => padded(format!("s{}", self.written), width),
         });

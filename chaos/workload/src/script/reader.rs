@@ -1,4 +1,4 @@
-//! Checks the steps of a workload file.
+//! Validates the `steps` of a workload file.
 
 use super::file::{AwaitFile, ConditionFile, InjectFile, SendFile, StepFile, Steps, WatchFile};
 use super::{ClientApi, Part};
@@ -14,7 +14,6 @@ use std::ops::RangeInclusive;
 
 /// The most bytes that a script may submit.
 const MOST_BYTES: usize = 100_000_000;
-/// How deep steps may be nested.
 const DEEPEST: usize = 8;
 
 /// The size of a script after all repetitions.
@@ -49,7 +48,7 @@ impl Size {
     }
 }
 
-/// Checks the steps of a file.
+/// Validates the file's `steps`, and converts them to the parts of a script.
 pub fn read(
     faults: faults::Reader<'_>,
     written: Option<Spanned<Steps>>,
@@ -93,9 +92,9 @@ struct Reader<'a> {
     is_repeated: bool,
     /// The names that earlier steps gave.
     names: BTreeSet<String>,
-    /// Those that also name a fault.
+    /// The names from `names` that also identify a fault, and so may appear in an `end` step.
     fault_names: BTreeSet<String>,
-    /// The error for the last `watch`, until an `inject` follows it.
+    /// The error to report if no `inject` follows the last `watch`. The next `inject` clears it.
     unused_watch: Option<Diagnostic>,
 }
 

@@ -1,4 +1,4 @@
-//! The operation of the step `send`.
+//! Validates the operation, key and value of a `send` step.
 
 use super::Part;
 use super::file::SendFile;
@@ -8,9 +8,9 @@ use chaos_notation::{Diagnostic, Document, Spanned};
 use chaos_plan::plan::Faults;
 use chaos_plan::plan::Plan;
 
-/// Enough to see each form that an argument can have.
+/// How many arguments are generated to validate a step's `value`: enough to see each form that an argument can have.
 const SAMPLES: usize = 64;
-/// No run generates so many values, so a larger number cannot occur twice.
+/// No run generates a value this high, so a larger number in a script cannot collide with a generated value.
 const UNREACHED: u64 = 1 << 40;
 
 /// What the clients of a workload can do.
@@ -19,9 +19,9 @@ pub struct ClientApi {
     /// The operation that writes a value.
     pub write: Option<&'static str>,
     pub most_keys: u16,
-    /// How many nodes they talk to, from n1 on.
+    /// The number of nodes that clients talk to, counted from n1.
     pub serving: u16,
-    /// Whether some work beside the script.
+    /// Whether clients generate load in the background while the script runs.
     pub has_clients: bool,
 }
 
@@ -29,7 +29,7 @@ pub struct ClientApi {
 pub struct Request {
     pub(super) operation: &'static Operation,
     pub(super) key: Value,
-    /// None for a new one each time.
+    /// The value that the step states. If None, each execution of the step generates a new value.
     pub(super) value: Option<Value>,
 }
 
@@ -80,13 +80,13 @@ fn key_number(key: &str) -> Option<u16> {
     key.strip_prefix('k').filter(|digits| !digits.starts_with(['0', '+']))?.parse().ok()
 }
 
-/// Clients and models rely on the form that generated arguments have.
+/// Checks that a step's `value` has the form of the operation's generated arguments, which clients and models rely on.
 fn argument(operation: &Operation, value: &Value) -> Result<Value, String> {
     let (values, rng) = (&mut Values::new(3, 3), &mut Rng::new(0));
     let mut samples = Vec::new();
     for _ in 0..SAMPLES {
         samples.push((operation.argument)(values, rng));
-        // Some arguments refer to what other operations have written.
+        // Simulate a write, because some arguments, such as that of a compare-and-set, refer to earlier writes.
         values.write();
     }
     if has_form(value, &Vec::from_iter(&samples)) {
@@ -124,7 +124,7 @@ fn has_form(value: &Value, samples: &[&Value]) -> bool {
     !parts.is_empty() && parts.iter().all(|part| has_form(part, &elements))
 }
 
-/// Whether they differ only in a number.
+/// Whether two values differ only in a number, as `v1` and `v27` do.
 fn is_alike(sample: &Value, value: &Value) -> bool {
     let without_number = |text: &str| {
         let start = text.find(|c: char| c.is_ascii_digit())?;
@@ -149,7 +149,7 @@ fn scalars(value: &Value) -> Vec<&Value> {
     }
 }
 
-/// The numbers in the values of a script. Checks need each to be written once, so all other values are above them.
+/// The range of numbers that a script writes. Checks need unique values, so all other writes use higher numbers.
 #[derive(Clone, Copy, Default)]
 pub struct Numbers {
     pub(super) highest_stated: u64,
@@ -188,7 +188,7 @@ impl Numbers {
     }
 }
 
-/// Makes the final reads cover the keys of a plan's steps, which may be beyond those of its workload.
+/// Adds the keys that the script uses to the final reads, because a script may name more keys than `keys` has.
 pub fn add_keys(plan: &mut Plan) {
     if plan.load.final_reads == [Value::Nil] {
         return;

@@ -10,7 +10,7 @@ use chaos_plan::plan::script::{Act, Condition, NodeRef, ScriptStep, default_with
 use chaos_plan::plan::{Names, Plan};
 use serde_json::json;
 
-/// The lines of YAML. Empty unless the plan is a script that chaos has derived, and that a workload can have.
+/// The plan's script as lines of YAML. Empty unless chaos derived it from a failure, and a workload can express it.
 pub fn steps_of(plan: &Plan) -> Vec<String> {
     if !plan.is_derived_script() {
         return Vec::new();
@@ -19,7 +19,7 @@ pub fn steps_of(plan: &Plan) -> Vec<String> {
     writer.lines().unwrap_or_default()
 }
 
-/// The default `duration` is too short for repetitions.
+/// The `duration` to write for a script with repetitions, in minutes, because the default may be too short.
 fn minutes(plan: &Plan) -> u64 {
     let ample = |step: &ScriptStep| match step.act {
         Act::Wait { time } | Act::Await { within: time, .. } => time,
@@ -92,7 +92,7 @@ impl Writer<'_> {
                 keys.extend(self.list("not", &of.not));
                 "watch"
             }
-            // The script of a workload would fail where a derived one only ends.
+            // Write `optional: true`: without it, a workload's `await` reports a violation if no leader appears.
             Act::Await { condition: Condition::Leader, of, within, .. } => {
                 keys.push("for: leader".to_owned());
                 keys.extend(self.list("nodes", &of.nodes));
@@ -124,7 +124,7 @@ impl Writer<'_> {
         Some(format!("{kind}: {}", flow_mapping(&keys)))
     }
 
-    /// For the steps that cannot be read without the reference.
+    /// A YAML comment that explains the step, if a reader could not understand the step without the manual.
     fn comment(&self, act: &Act) -> Option<String> {
         let name = act.name().filter(|name| self.is_used(name));
         Some(match act {
@@ -153,7 +153,7 @@ impl Writer<'_> {
         (!nodes.is_empty()).then(|| format!("{key}: [{}]", nodes.join(", ")))
     }
 
-    /// A service has its name, unless a step would take that for something else.
+    /// Refers to a node by its service or role name, unless a step would parse that name as something else.
     fn node(&self, node: &NodeRef) -> String {
         if let NodeRef::Spec(NodeSpec::Node(id)) = node
             && let Ok(NodeRef::Named(name)) = self.names.of(*id).parse()

@@ -8,10 +8,10 @@ use crate::Workload;
 use crate::file::File;
 use chaos_plan::plan::Property;
 
-/// This diagnostic is a note now, but `allow_warnings` may still name it.
+/// Earlier releases had this warning, which has become a note. `allow_warnings` may still name it.
 pub(crate) const FORMER_WARNING: &str = "accepted-id-wide";
 
-/// The checks that stood for these in the releases that checked locks for linearizability.
+/// Replaces `mutual-exclusion` with `linearizable`, which earlier releases checked for locks.
 pub fn with_linearizable_locks(checks: Vec<Property>) -> Vec<Property> {
     checks.into_iter().map(predecessor).collect()
 }
@@ -20,7 +20,7 @@ fn predecessor(check: Property) -> Property {
     if check == Property::MUTUAL_EXCLUSION { Property::LINEARIZABLE } else { check }
 }
 
-/// The default checks of a file. One that refers to the linearizability of a lock still gets that check.
+/// Adjusts default checks: a lock workload that refers to `linearizable` keeps that instead of `mutual-exclusion`.
 pub(crate) fn as_named_by(file: &File, checks: Vec<Property>) -> Vec<Property> {
     let is_named = file.consistency.is_some()
         || file.expect.as_ref().is_some_and(|expected| expected.value == Property::LINEARIZABLE)
@@ -28,7 +28,7 @@ pub(crate) fn as_named_by(file: &File, checks: Vec<Property>) -> Vec<Property> {
     if is_named { with_linearizable_locks(checks) } else { checks }
 }
 
-/// Removes the defaults that the workload's [`Sampling`] lacked, so that a saved seed keeps its plan.
+/// Removes the defaults that were added after the workload's [`Sampling`] version, so that a saved seed keeps its plan.
 pub(crate) fn use_defaults_of_sampling(workload: &mut Workload) {
     let sampling = workload.sampling;
     workload.faults.retain(|source| !source.is_compose_default || sampling.has_compose_faults());
@@ -45,7 +45,7 @@ pub(crate) fn use_defaults_of_sampling(workload: &mut Workload) {
     }
 }
 
-/// What stood for a check in the defaults of earlier releases, whose saved seeds must give the same plans.
+/// The check that earlier releases had by default in place of `check`, if any. Their saved seeds must keep their plans.
 fn former_default(check: Property, workload: &Workload) -> Option<Property> {
     let Workload { target, profile, requested, .. } = workload;
     let lacks_model =

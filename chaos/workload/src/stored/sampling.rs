@@ -23,11 +23,11 @@ pub enum Sampling {
 
 impl Sampling {
     pub const CURRENT: Sampling = Sampling::V8;
-    /// Those whose seeds may have other plans. Those of V5 have the fingerprints of V6, and those of V7 the ones of V8.
+    /// The older versions to try for a saved seed. V5 and V7 are omitted: their plans hash like those of V6 and V8.
     const OLDER: [Sampling; 5] =
         [Sampling::V6, Sampling::V4, Sampling::V3, Sampling::V2, Sampling::V1];
 
-    /// For stored data that names none.
+    /// The version to assume for stored data that names no version.
     pub fn first() -> Sampling {
         Sampling::V1
     }
@@ -36,12 +36,12 @@ impl Sampling {
         *self == Sampling::V1
     }
 
-    /// The rules by which its plans are executed.
+    /// The version of the execution rules that plans of this sampling version get.
     pub(crate) fn rules(self) -> Rules {
         if self >= Sampling::V8 { Rules::CURRENT } else { Rules(1) }
     }
 
-    /// Whether victims are eligible, and at most one run in ten is fault-free.
+    /// Whether faults are resampled until they find victims, and at most one run in ten is fault-free.
     pub(crate) fn ensures_faults(self) -> bool {
         self >= Sampling::V2
     }
@@ -71,7 +71,7 @@ impl Sampling {
         self >= Sampling::V4
     }
 
-    /// Whether the drill leaves the nodes alive that faults name.
+    /// Whether the kills at the end of a run spare the nodes that faults hit by name, so that the quorum needs them.
     pub(crate) fn drill_needs_victims(self) -> bool {
         self >= Sampling::V4
     }
@@ -86,7 +86,7 @@ impl Sampling {
         self >= Sampling::V7
     }
 
-    /// Whether the defaults have the checks of locks and transfers, keys that stay undecided, and a protocol's own `settle`.
+    /// Whether the defaults include lock and transfer checks, many write-once keys, and a protocol's own `settle`.
     pub(crate) fn has_final_checks(self) -> bool {
         self >= Sampling::V5
     }
@@ -112,7 +112,7 @@ impl Sampling {
         self >= Sampling::V5
     }
 
-    /// Whether a campaign is unknown if none of its faults took effect.
+    /// Whether a campaign's verdict is unknown if none of its faults had an observable effect.
     pub fn needs_effect(self) -> bool {
         self >= Sampling::V6
     }
@@ -128,7 +128,7 @@ pub fn saved_plan(workload: &Workload, seed: u64, fingerprint: &str) -> Option<P
     possible_plans(workload, seed).find(|plan| plan.fingerprint() == fingerprint)
 }
 
-/// The plans that a saved seed may have had: by the rules of each release, and before variants were added.
+/// The plans that a saved seed may have had: by the rules of each release, with and without the workload's `variants`.
 pub fn possible_plans(workload: &Workload, seed: u64) -> impl Iterator<Item = Plan> {
     let plain = Workload { variants: Arc::default(), ..workload.clone() };
     let both = [workload.clone(), plain].into_iter();

@@ -6,7 +6,7 @@ use crate::plan::{IoPoint, Plan};
 use chaos_node::NodeId;
 use chaos_property::{FaultDetail, FaultRecord, Skipped};
 
-/// Gives a stored record the details that its description states, if it has none.
+/// Fills in the `detail` of a fault record that an earlier release stored without it, by parsing its description.
 pub fn with_detail(mut record: FaultRecord, plan: &Plan) -> FaultRecord {
     let FaultRecord { what, kind, applied, victims, detail, .. } = &mut record;
     if *detail != FaultDetail::default() {

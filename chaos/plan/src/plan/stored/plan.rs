@@ -358,7 +358,7 @@ impl<'de> Deserialize<'de> for Plan {
 }
 
 impl Plan {
-    /// The same plan on the boot that was saved with a run. Runs of older releases have none.
+    /// The same plan with the boot seed that was saved with its run. Runs of older releases have no such seed.
     #[must_use]
     pub fn with_saved_boot(self, seed: Option<u64>) -> Plan {
         match seed {

@@ -3,40 +3,40 @@
 use crate::plan::{Plan, Property};
 use serde::{Deserialize, Serialize};
 
-/// Raise the version with every change that makes a plan execute differently, and keep the old behaviour for stored plans
-/// behind a method below. The default is for plans that name no version.
+/// The version of the rules for executing a plan; 0 if a stored plan names none. Raise it with every change that makes
+/// a plan execute differently, and keep the old behaviour for stored plans behind a method below.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Rules(pub u32);
 
 impl Rules {
     pub const CURRENT: Rules = Rules(2);
 
-    /// Whether this release can follow them, as it can those of all earlier releases.
+    /// Whether this release can execute plans of this version, which is false only for plans of a later release.
     pub fn are_known(self) -> bool {
         self <= Rules::CURRENT
     }
 }
 
 impl Plan {
-    /// Whether a client goes on while its release of a lock is refused. The plans of the first releases have neither check.
+    /// Whether a client continues while its release of a lock is refused. Plans of the first releases lack both checks.
     pub fn defers_lock_releases(&self) -> bool {
         let checks = [Property::MUTUAL_EXCLUSION, Property::LOCK_LIVENESS];
         checks.iter().any(|check| self.oracle.checks.contains(check))
     }
 
-    /// Whether deadlines exclude the time that chaos adds: that of delayed messages, and that of the final reads.
+    /// Whether deadlines exclude the time for which chaos itself delays messages, and the time of the final reads.
     pub fn excludes_own_time(&self) -> bool {
         self.id.rules >= Rules(2)
     }
 
-    /// Whether final reads that may be stale are repeated, because a violation does not end the run.
+    /// Whether the final reads are repeated if they miss a write, to tell a stale read from a lost write.
     pub fn rereads_lagging_keys(&self) -> bool {
         self.id.rules >= Rules(2)
             && self.schedule.wait.overtime.is_some()
             && !self.schedule.wait.ends_at_violation
     }
 
-    /// Whether a test command gets chaos's reporters without asking for them.
+    /// Whether chaos adds its plugins that report test results, as for pytest and Jest, to a test command by default.
     pub fn adds_reporters(&self) -> bool {
         self.id.rules >= Rules(2)
     }

@@ -1,4 +1,4 @@
-//! The key `target` of `plan.json`, where optional keys say what runs.
+//! The key `target` of `plan.json`. Its optional keys `server` and `program` say what runs the nodes.
 
 use crate::plan::server::ServerPlan;
 use crate::plan::{System, TargetPlan};
