@@ -22,7 +22,8 @@ pub struct AssertionResult {
     pub failed: bool,
 }
 
-/// The worst result of each test, or of each command of a template. A command that was always killed counts as skipped.
+/// The worst result of each test, or of each Antithesis-style test command. A command that was killed every time counts
+/// as skipped.
 pub fn tests(plan: &Plan, execution: &Recorded) -> Vec<TestResult> {
     if plan.target.server().is_none() && plan.load.template.is_none() {
         return Vec::new();
@@ -163,7 +164,7 @@ impl Cases {
         }
     }
 
-    /// The name of the failed test that a violation refers to. `of_violation` is the violation's flaw, a normalized test name.
+    /// The name of the failed test that a violation refers to. `of_violation` is that name in its normalized form.
     pub fn failed_test(&self, of_violation: &str) -> Option<&str> {
         self.tests
             .values()

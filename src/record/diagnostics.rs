@@ -69,10 +69,9 @@ pub(super) fn all<'a>(
             if has_failed_setup(part) && diagnostic.code().severity == Severity::Warning {
                 continue;
             }
-            // A workload that demonstrates a weakness needs no other evidence than its violation.
+            // A workload that expects a violation and has found one does not become unknown for lack of other evidence.
             let has_shown = workload.expect.is_some() && part.tally.invalid > 0;
-            // In a verification, the fix may be why clients notice no fault, and the verdict already says how many runs there
-            // were.
+            // When a fix is verified, the fix may be why clients notice no fault, and the verdict states the run count.
             if start.verifies().is_some()
                 && matches!(diagnostic, Diagnostic::FaultsUnnoticed | Diagnostic::NoRun)
             {
@@ -128,7 +127,7 @@ fn needs_campaign(diagnostic: &Diagnostic) -> bool {
     )
 }
 
-/// The tests and assertions that have no result in any run.
+/// Diagnostics about tests that never passed or failed, and about assertions that had to hold once and never did.
 fn of_cases(start: &CampaignStart, runs: &Runs) -> Vec<Diagnostic> {
     let mut all = Vec::new();
     let missed = runs.cases.assertions().into_iter().filter(|it| it.is_missed());
@@ -230,7 +229,7 @@ fn of_totals(workload: &WorkloadStart, part: &Part, runs: &Runs) -> Vec<Diagnost
         Some(diagnostic) => all.push(diagnostic),
         None => {
             for (kind, count) in &part.injections {
-                // Generated scripts take most runs, and leave out the faults that wait for an event.
+                // A fault may seldom be due: most runs use generated scripts, which omit event-triggered faults.
                 let had_its_chance = count.due >= MISSES / 2 || part.tally.runs() >= MISSES;
                 let has_failed = count.failed > 0;
                 if count.injected == 0 && (had_its_chance || has_failed) {
@@ -302,8 +301,8 @@ fn merged(diagnostics: &BTreeSet<Diagnostic>) -> Vec<Diagnostic> {
     all
 }
 
-/// A diagnostic if an accepted id covers several different failures. Accepting a test may include its subtests, but accepting
-/// one crash does not include another.
+/// A diagnostic if one id in the workload's `accept` matches several different failures. Accepting a test may include
+/// its subtests, but accepting one crash must not hide a different crash.
 fn of_acceptance(id: &Id, covered: &Covered) -> Option<Diagnostic> {
     let narrower: Vec<_> = covered.narrower.iter().map(Id::to_string).collect();
     if narrower.len() > 1 && id.property() == Property::NO_CRASH.name() {
@@ -326,7 +325,7 @@ fn of_faults(workload: &WorkloadStart, part: &Part) -> Option<Diagnostic> {
         }
     }
     if part.tally.faults.effective == 0 && !workload.faults.is_empty() {
-        // Some seeds have no fault that takes effect, and `--seed` may name one.
+        // A single run, as with `--seed`, may by chance have no effective fault, so that is only a warning.
         let is_excused = !workload.needs_effect
             || part.tally.runs() == 1
             || workload.allowed_warnings.contains(Diagnostic::NoEffect.code().name);

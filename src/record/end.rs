@@ -22,11 +22,11 @@ use std::sync::Arc;
 pub struct CampaignEnd {
     pub start: CampaignStart,
     pub runs: Runs,
-    /// For each failure that was examined, the faults that it needs.
+    /// For each failure that was rerun with fewer faults, the faults without which it does not occur.
     pub causes: Vec<Cause>,
     /// A minimized counterexample for each finding.
     pub shrunk: Vec<ShrunkRun>,
-    /// The failed control runs: violations that also occur with one client and no faults.
+    /// The violations that also occurred in a control run, a re-execution with one client and no faults.
     pub controls: Vec<Control>,
     pub remarks: BTreeSet<Remark>,
     pub coverage: Option<Arc<Coverage>>,
@@ -71,7 +71,7 @@ pub enum Recurrence {
     FailsOtherwise,
     Passes,
     Unknown,
-    /// The saved plan did not run: it belongs to another shard, or the campaign ended first.
+    /// The saved plan did not run: it belongs to another shard of the campaign, or the campaign ended first.
     NotMade,
 }
 
@@ -79,7 +79,7 @@ pub enum Recurrence {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NotReproduced<'a> {
     pub kind: &'a ViolationKind,
-    /// The reason, as a sentence.
+    /// Why the failure may not have reproduced, as a sentence.
     pub why: String,
     /// A command that may reproduce the failure.
     pub retry: Option<String>,
@@ -91,7 +91,7 @@ impl CampaignEnd {
         CampaignEnd { start: start.clone(), runs: Runs::of(start), ..CampaignEnd::default() }
     }
 
-    /// The shrunk run of this kind of failure, or else of its property.
+    /// The minimized run for this kind of violation, or else a minimized run that violates the same property.
     pub fn shrunk(&self, kind: &ViolationKind) -> Option<&ShrunkRun> {
         let own = self.shrunk.iter().filter(|it| {
             it.kind == *kind || (!it.is_test && it.kind.property() == kind.property())
@@ -226,7 +226,7 @@ impl CampaignEnd {
         matches!(found, Some(Expectation::Met { .. }))
     }
 
-    /// The regressions that the campaign started with, and whether each still fails.
+    /// The saved failures that the campaign reran first, and whether each still fails.
     pub fn recurrences(&self) -> Vec<(&Tried, Recurrence)> {
         let all = self.start.regressions().iter();
         all.map(|tried| (tried, self.recurrence(&tried.regression))).collect()
@@ -250,7 +250,7 @@ impl CampaignEnd {
         }
     }
 
-    /// The results of a regression's plan under other schedules, if the plan itself passes now.
+    /// If a saved failure's plan passes, the results of rerunning that plan under other schedules to verify the fix.
     pub fn verification(&self, known: &Regression) -> Option<&Verification> {
         self.runs.repeated(self.start.position(&known.workload), known.seed)?.verification.as_ref()
     }
@@ -291,7 +291,7 @@ impl CampaignEnd {
         !self.is_stale(known) && self.recurrence(known) != Recurrence::Passes
     }
 
-    /// Whether a saved failure is outdated: its changed workload yields another plan, which does not fail in the same way.
+    /// Whether a saved failure is outdated: its workload has changed, and the new plan does not fail in the same way.
     fn is_stale(&self, known: &Regression) -> bool {
         let tried = self.start.regressions().iter().find(|tried| tried.regression == *known);
         tried.is_some_and(|tried| tried.changed) && self.recurrence(known) != Recurrence::StillFails
@@ -335,7 +335,6 @@ impl CampaignEnd {
         Some(NotReproduced { kind: &saved.kind, why, retry })
     }
 
-    /// Explains why a replay in the simulator did not reproduce the saved failure.
     fn sim_cause(&self, saved: &SavedFailure, same_trace: bool) -> String {
         let target = self.start.workloads.first().map_or("", |workload| workload.target.as_str());
         match saved.rules {
@@ -371,7 +370,6 @@ impl CampaignEnd {
     }
 }
 
-/// Explains why a deterministic replay (`--exact`) did not reproduce the saved failure.
 fn exact_cause(saved: &SavedFailure) -> String {
     match saved.changes.as_deref() {
             None => "an exact run reproduces only with the same programs, kernel and build of chaos"

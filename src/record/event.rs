@@ -16,8 +16,7 @@ pub enum CampaignEvent {
         workload: String,
         seed: u64,
     },
-    /// A run has reached this virtual time of its plan. A run in real time sends the event once, at its start and without a
-    /// time.
+    /// A run has reached this virtual time of its plan. A real-time run sends this only at its start, without a time.
     Reached {
         seed: u64,
         time: Option<Nanos>,
@@ -39,7 +38,7 @@ pub enum CampaignEvent {
     Recalled(Box<RunRecord>),
     /// A run has been checked and, if it is to be saved, its folder has been written.
     RunEnded(Box<RunRecord>),
-    /// A run would blame a container that may be a slow job, so the project runs for this time without faults.
+    /// A run's failure blames containers that may only be slow jobs, so they are watched for `time` without faults.
     Watching {
         workload: String,
         seed: u64,
@@ -48,7 +47,7 @@ pub enum CampaignEvent {
         containers: Vec<String>,
         time: Nanos,
     },
-    /// A control begins: the operations of this run are repeated without faults.
+    /// A control run begins: this run's operations are repeated without faults, to see whether they still fail.
     Controlling {
         workload: String,
         seed: u64,
@@ -79,7 +78,7 @@ pub enum CampaignEvent {
         /// The number of schedules that passed before an interruption.
         done: u64,
     },
-    /// The verification of a saved failure has reached a milestone.
+    /// The verification of a fix has made progress: one more execution, or a whole group of them, has passed.
     Verified(Milestone),
     /// The user pressed Ctrl-C: runs in progress are cancelled.
     Interrupted,

@@ -1,4 +1,4 @@
-//! The findings of a campaign: its failures, grouped by their symptom and the faults that they need.
+//! The findings of a campaign: its failures, grouped by their symptom and by the faults needed to reproduce them.
 //!
 //! Another failure with a finding's symptom is attributed to the finding if its run had all faults that the finding needs, unless a rerun
 //! shows another cause. That guess is never made for an accepted finding, where it could hide a new bug.
@@ -44,10 +44,10 @@ pub struct Finding<'a> {
     pub consequences: BTreeSet<Property>,
     /// Whether some of the finding's runs have a history that fits more than one anomaly.
     has_ambiguous: bool,
-    /// Whether the workload also has another anomaly. An ambiguous history could then be either, and does not count for this
+    /// Whether the workload also shows another anomaly, so that a history which fits both does not count for this
     /// finding.
     needs_proof: bool,
-    /// The faults that the finding needs. None until the finding is examined.
+    /// The faults without which the failure does not occur. None until it has been rerun with fewer faults.
     pub cause: Option<&'a Cause>,
     pub shrunk: Option<&'a ShrunkRun>,
     /// The control run (one client, no faults), if that run violates the same property.
@@ -97,7 +97,7 @@ impl<'a> Finding<'a> {
         self.consequences.extend(other.consequences);
     }
 
-    /// The id of the finding's runs whose anomaly is ambiguous. Accepting the finding's own id does not cover them.
+    /// The id of the finding's runs whose history fits several anomalies. Accepting `id` does not accept those runs.
     pub fn ambiguous_id(&self) -> Option<Id> {
         (self.has_ambiguous && !self.id.is_ambiguous()).then(|| self.id.unclassified())
     }
@@ -189,7 +189,7 @@ impl CampaignEnd {
         all
     }
 
-    /// The findings of one workload. Those that need the fewest faults come first.
+    /// The findings of one workload. The findings that take the fewest faults to reproduce come first.
     pub fn findings_of<'a>(&'a self, workload: &'a WorkloadStart) -> Vec<Finding<'a>> {
         let mut all: Vec<Finding<'_>> = Vec::new();
         for group in self.groups_of(workload) {
@@ -211,7 +211,6 @@ impl CampaignEnd {
         groups
     }
 
-    /// Makes a finding of the runs that have the same symptom and the same suspected faults.
     fn group<'a>(
         &'a self,
         workload: &'a WorkloadStart,
@@ -279,8 +278,8 @@ impl CampaignEnd {
         known.any(|known| known.symptom() == id.symptom() || known.may_be(id) || id.may_be(&known))
     }
 
-    /// The saved findings whose fixes this campaign has verified. A finding that another run still shows is not fixed, whatever
-    /// its own plan does.
+    /// The saved findings whose fixes this campaign has verified. A finding that any run still shows is not fixed, even
+    /// if its saved plan passes.
     pub fn fixed(&self) -> Vec<Fixed<'_>> {
         let (mut all, open) = (Vec::<Fixed<'_>>::new(), self.findings());
         for (tried, now) in self.recurrences() {
@@ -334,7 +333,7 @@ impl CampaignEnd {
         })
     }
 
-    /// The finding that a verification tests, with the counts of its trials. None if the counterexample's own run decided the
+    /// The finding whose fix is being verified, with the counts of its reruns. None if the first replay decided the
     /// verdict.
     pub fn verified(&self) -> Option<(&SavedFinding, &Verification)> {
         Some((self.start.verifies()?, self.runs.verification.as_ref()?))

@@ -33,13 +33,13 @@ pub struct RunRecord {
     pub seed: u64,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lineage: Option<Lineage>,
-    /// The I/O points and assertions that the run reached, if the search derives later plans from them.
+    /// The assertions and I/O points (where a node writes or sends) that the run reached, if they guide the search.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub feedback: Vec<Sighting>,
     #[serde(default, skip_serializing_if = "Progress::is_empty")]
     pub progress: Progress,
-    /// The seed of the cluster's boot in a deterministic run. None stands for [the boot that the run's seed
-    /// implies](chaos::plan::Boot::of).
+    /// The seed for booting the cluster in a deterministic run. None means [derived from
+    /// `seed`](chaos::plan::Boot::of).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub boot: Option<u64>,
     /// The simulated machine of a deterministic run, kept only if the run failed or is unknown.
@@ -79,13 +79,13 @@ pub struct RunRecord {
     /// How long the run's containers were observed without faults, if it had to wait for a slow job.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed: Option<Nanos>,
-    /// Which roles the victims of effective faults had.
+    /// For each kind of fault, how often it took effect on a leader, on other nodes, or while there was no leader.
     #[serde(default, skip_serializing_if = "Coverage::is_empty")]
     pub coverage: Coverage,
     /// The [marks](chaos_node::Mark) (rare code paths that the target declares) that the run's nodes reached.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub reached: BTreeSet<String>,
-    /// The tests that the command of `chaos test` reported, or the commands of a template.
+    /// The results of the tests that the command of `chaos test` reported, or of Antithesis-style test commands.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub tests: Vec<TestResult>,
     /// The run's diagnostics that have no field of their own. [`RunRecord::diagnostics`] returns all.
@@ -100,7 +100,7 @@ pub struct RunRecord {
     /// The run's violations, each with the id of its finding.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub failures: Vec<Failure>,
-    /// Whether `failures` were derived without the execution, so that their ids name no anomaly or crash site.
+    /// Whether `failures` were derived from the stored verdicts alone, so that their ids name no anomaly or crash site.
     #[serde(skip)]
     pub has_coarse_ids: bool,
     /// If the run repeats a saved failure and passes, the results of its plan under other schedules.
@@ -215,7 +215,7 @@ impl RunRecord {
     }
 }
 
-/// The faults that the failure of a run needs, as far as reruns with fewer faults have shown.
+/// The faults without which a run's failure does not occur, as far as reruns with fewer faults have shown.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Cause {
     pub workload: String,
@@ -260,7 +260,7 @@ pub struct Remark {
 /// A counterexample: the smallest case that shrinking found for a failing run.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ShrunkRun {
-    /// The workload's name of the original run.
+    /// The name of the original run's workload.
     pub workload: String,
     /// The seed of the original run.
     pub seed: u64,
@@ -272,7 +272,7 @@ pub struct ShrunkRun {
     /// How often the counterexample fails under other schedules, if that was measured for `--verify`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rate: Option<Rate>,
-    /// The counterexample's own failure rate, if `rate` is that of the original plan, which `--verify` then uses.
+    /// The counterexample's own failure rate, if `--verify` uses the unshrunk plan instead. `rate` is then that plan's.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rejected_rate: Option<Rate>,
     /// The counterexample's `steps` as lines of YAML, if it is a script.
@@ -281,10 +281,10 @@ pub struct ShrunkRun {
     /// The counterexample's violation in a sentence, whose times and clients differ from the original run's.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub summary: String,
-    /// The headline of that violation, if it has another symptom than the original run.
+    /// The headline of the counterexample's violation, if its symptom differs from the original run's.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub other_symptom: Option<String>,
-    /// Lines that say what the failure needs of the simulated machine, such as a certain preemption.
+    /// Sentences that say which behaviour of the simulated machine triggers the failure, such as a certain preemption.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub cause: Vec<String>,
     /// Whether the original is a run of `chaos test`, for which `size` has no meaning.
@@ -293,7 +293,7 @@ pub struct ShrunkRun {
     /// Whether shrinking could remove nothing.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unshrunk: bool,
-    /// Whether the search stopped before it had tried every removal, so that the case may not be minimal.
+    /// Whether shrinking stopped before it had tried every removal, so that the counterexample may not be minimal.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unfinished: bool,
     pub size: Size,

@@ -70,7 +70,7 @@ impl Default for CampaignKind {
 /// What is known about the verification of a fix before its first run.
 #[derive(Clone, Debug, PartialEq)]
 pub struct VerificationStart {
-    /// The finding that the fix should remove.
+    /// The finding (a group of failures with one symptom and cause) that the fix should remove.
     pub finding: SavedFinding,
     /// How the saved counterexample failed.
     pub failure: Option<Box<SavedFailure>>,
@@ -175,14 +175,14 @@ pub struct WorkloadStart {
     /// Whether the workload is one test command, as with `chaos test`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub test: bool,
-    /// The number of situations in the workload's sweep, which tries each fault at each node.
+    /// The number of fault scenarios in the workload's sweep: the first runs, which try each fault at each node.
     #[serde(default, skip_serializing_if = "Option::is_none", with = "super::stored::sweep")]
     pub sweep: Option<u64>,
     /// The diagnostics about the workload that were known before its first run.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub diagnostics: BTreeSet<Diagnostic>,
-    /// Diagnostics about what the workload may fail to test. Each is reported unless the
-    /// [reactions](chaos::check::Reactions::leave) of the system to faults refute it.
+    /// Warnings about what the workload may fail to test, such as a failover. Each is reported unless the system's
+    /// [reactions](chaos::check::Reactions::leave) to faults show that it was tested after all.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub possible_gaps: BTreeSet<Diagnostic>,
     /// What the workload does not check, each with the key that would enable the check.
@@ -207,7 +207,8 @@ pub struct SavedFinding {
     /// The events that must still occur in a rerun after the fix, for a passing rerun to count as evidence.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub witnesses: BTreeSet<Witness>,
-    /// Whether a history that fits several anomalies does not count as this finding. See [`Signature::Symptom`].
+    /// Whether a failure counts as this finding only if its history shows this anomaly unambiguously. See
+    /// [`Signature::Symptom`].
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub needs_proof: bool,
     /// For a regression, a hash of the project's files at the time of the failure.
@@ -250,13 +251,14 @@ pub struct Regression {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mutant: Option<String>,
     pub seed: u64,
-    /// The seed of the cluster's boot in a deterministic run. None stands for [the boot that `seed` implies](chaos::plan::Boot::of).
+    /// The seed for booting the cluster in a deterministic run. None means [derived from
+    /// `seed`](chaos::plan::Boot::of).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub boot: Option<u64>,
     /// The simulated machine, if the run was deterministic (`--exact`).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub machine: Option<Box<Machine>>,
-    /// The plan's fingerprint.
+    /// The plan's fingerprint, a hash that shows whether `seed` still yields the same plan.
     pub plan: String,
     /// The commit of the project in which the failure was found, if it is known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -374,7 +376,7 @@ pub struct SavedFailure {
     pub kind: ViolationKind,
     /// The name of the backend that executed the run, such as `simulation`.
     pub world: String,
-    /// The version of the simulator's rules that the run's plan was made for.
+    /// The version of the execution semantics that the run's plan was made for. A replay under others may diverge.
     pub rules: u32,
     /// A hash of the run's events, if the run was deterministic.
     #[serde(default, skip_serializing_if = "Option::is_none")]

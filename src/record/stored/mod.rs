@@ -27,7 +27,8 @@ fn or_sentences(diagnostics: BTreeSet<Diagnostic>, sentences: Vec<String>) -> BT
     sentences.into_iter().map(|text| Diagnostic::OlderRelease { text }).collect()
 }
 
-/// The length of a workload's sweep is stored as a pair. Only earlier releases have set the second number.
+/// Stores `sweep`, the number of fault scenarios that a campaign tries first, as the pair `(length, 0)`. Only earlier
+/// releases set the second number.
 pub(super) mod sweep {
     use serde::{Deserialize, Deserializer, Serialize, Serializer};
 

@@ -1,4 +1,4 @@
-//! Groups the operations that did not succeed by their reason. No check doubts most refusals, so a summary must show them.
+//! Groups unsuccessful operations by their error. Most refusals violate no property, so only a summary reveals them.
 //!
 //! The format of histories has only a sentence for the error of an operation, so this module parses those sentences.
 
@@ -15,7 +15,7 @@ const MOST_WORDS: usize = 40;
 /// The length above which a word is taken for a token or a body, which differs in each response.
 const LONGEST_WORD: usize = 40;
 
-/// Counts the operations that ended as `kind`, by their generalized error.
+/// Counts the operations that ended as `kind`, by their error message without the names and numbers that vary.
 pub fn reasons(execution: &Execution, names: &Names, kind: EventType) -> BTreeMap<String, u64> {
     let (mut counts, mut known) = (BTreeMap::new(), BTreeMap::new());
     for end in execution.history.iter().filter(|end| end.kind == kind) {
@@ -36,7 +36,7 @@ pub fn reasons(execution: &Execution, names: &Names, kind: EventType) -> BTreeMa
     counts
 }
 
-/// Whether the response has a status that this fault injected before.
+/// Whether the response has the HTTP status that this fault injects, and the fault began before the operation ended.
 fn has_injected(fault: &FaultRecord, end: &Event, response: &str) -> bool {
     let status = |text: &str| {
         text.split([' ', ',', ':'])
@@ -54,7 +54,7 @@ pub fn unexplained_response(reason: &str) -> Option<&str> {
 /// The reason without the names and numbers that differ each time. An HTTP status stays.
 fn general(reason: &str, names: &Names) -> String {
     let (mut words, mut previous) = (Vec::new(), "");
-    // Of the output of a client command only the last line is kept, because its error follows its log.
+    // Keep only the last line of a client command's output, because the command prints its error after its log.
     let reason = match (reason.split_once("`: "), reason.rsplit_once(" ⏎ ")) {
         (Some((head, _)), Some((_, last))) if head.contains("exit code") => {
             format!("{head}`: … {last}")
@@ -93,7 +93,7 @@ fn general(reason: &str, names: &Names) -> String {
     words.join(" ")
 }
 
-/// Compact JSON has no spaces, so its names and values are generalized one by one.
+/// Replaces the varying names and values in compact JSON by `…`. It has no spaces, so it cannot be split into words.
 fn general_json(text: &str) -> String {
     const DELIMITERS: [char; 6] = ['"', ',', '{', '}', '[', ']'];
     let general = |part: &str| {

@@ -21,7 +21,7 @@ pub fn read_run(line: &[u8]) -> Option<RunRecord> {
         let Caveats { caveats } = serde_json::from_str(line).ok()?;
         run.diagnostics = super::or_sentences(run.diagnostics, caveats);
     }
-    // Earlier releases stored of a service only whether it is a job.
+    // Earlier releases stored no `kind` for a service, only whether it is a job.
     for service in run.services.values_mut().filter(|service| service.is_job) {
         service.kind = Some(ServiceKind::Job);
     }
@@ -29,7 +29,8 @@ pub fn read_run(line: &[u8]) -> Option<RunRecord> {
     Some(run)
 }
 
-/// Appends a record to `line`, without a newline. Derived failures are left out, so that they stay recognizable.
+/// Appends a record to `line`, without a newline. Failures that were derived while reading an older record are left
+/// out, so that the next reader derives them again and knows that their ids are coarse.
 pub fn write_run(line: &mut Vec<u8>, run: &RunRecord) -> serde_json::Result<()> {
     if run.has_coarse_ids {
         return serde_json::to_writer(line, &RunRecord { failures: Vec::new(), ..run.clone() });
@@ -37,7 +38,7 @@ pub fn write_run(line: &mut Vec<u8>, run: &RunRecord) -> serde_json::Result<()> 
     serde_json::to_writer(line, run)
 }
 
-/// Earlier releases stored the violations of a run, but no failures.
+/// Derives `failures` from the violations of a run that an earlier release stored without them.
 pub(crate) fn derive_failures(run: &mut RunRecord) {
     if run.failures.is_empty() {
         let first = |run: &RunRecord| run.violation().map(Failure::without_execution);
@@ -48,13 +49,13 @@ pub(crate) fn derive_failures(run: &mut RunRecord) {
 }
 
 impl RunRecord {
-    /// Whether the search of a resumed campaign can learn from this run. Of an earlier release that is only the first run,
-    /// which measures the size of values alike in all releases. Its other runs keep their places in the campaign.
+    /// Whether a resumed campaign can base its search on this run. Among runs of an earlier release, only the first
+    /// qualifies, since all releases measure the size of values alike. The other runs still count as done.
     pub fn informs_search(&self) -> bool {
         self.progress.generator.is_some() || self.progress.value_size.is_some()
     }
 
-    /// The number of situations that a run of the sweep has tried. Earlier releases had one in each run, and no episodes.
+    /// How many fault scenarios this run of the initial systematic search tried. Earlier releases tried one per run.
     pub fn swept_situations(&self) -> u64 {
         match self.progress.generator {
             Some(_) => self.progress.episodes.iter().filter(|is_tried| **is_tried).count() as u64,

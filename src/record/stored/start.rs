@@ -18,8 +18,8 @@ pub struct StoredStart {
     jobs: usize,
     seed: u64,
     world: String,
-    /// Earlier releases stored sentences here instead of `diagnostics`. The list is now written empty, because the older
-    /// chaos in the image of a pod requires the key.
+    /// Earlier releases stored sentences here instead of `diagnostics`. The list is written empty, because an older
+    /// chaos in the container image of a pod requires the key.
     warnings: Vec<String>,
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     diagnostics: BTreeSet<Diagnostic>,
@@ -58,7 +58,7 @@ impl From<StoredStart> for CampaignStart {
                 command: stored.verify_command,
             })),
             (None, Some(failure)) => CampaignKind::Replay { failure: Some(failure) },
-            // The replay of a valid run is stored like a merged search. Neither can be resumed.
+            // The replay of a valid run is stored like a search that `chaos merge` wrote. Neither can be resumed.
             (None, None) => {
                 CampaignKind::Search { regressions: stored.regressions, recipe: stored.recipe }
             }

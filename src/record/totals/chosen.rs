@@ -70,7 +70,7 @@ impl<'a> Shared<'a> {
     }
 
     pub(super) fn get(&self) -> Arc<RunRecord> {
-        // A run may have thousands of these entries, and reports show only their sums.
+        // Drop these lists: a run may have thousands of entries in them, and reports show only their sums.
         let copy = || RunRecord {
             feedback: Vec::new(),
             tests: Vec::new(),

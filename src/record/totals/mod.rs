@@ -50,7 +50,7 @@ pub struct Runs {
     verifying_runs: Option<u64>,
     /// The totals of each workload, in the campaign's order.
     parts: Vec<Part>,
-    /// By the index of its workload and its seed, the record of each regression that has run.
+    /// The record of each saved failure's rerun, by workload index and seed. None until that rerun has ended.
     known: BTreeMap<(usize, u64), Option<Arc<RunRecord>>>,
     not_valid: Chosen<NOT_VALID>,
     slowest: Chosen<SLOWEST>,

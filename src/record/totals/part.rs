@@ -26,18 +26,19 @@ pub struct Part {
     pub(super) name: String,
     pub tally: Tally,
     pub properties: BTreeMap<Property, Verdicts>,
-    /// Whether any run [noticed](RunRecord::noticed) a fault.
+    /// Whether in any run a fault [caused a failed request, a retry or a leader change](RunRecord::noticed).
     pub noticed: Option<bool>,
-    /// The diagnostics about lacking evidence that all valid runs have. See [`Diagnostic::needs_every_run`].
+    /// The warnings of missing evidence, such as "nothing was read", that hold for every valid run. See
+    /// [`Diagnostic::needs_every_run`].
     pub in_all_valid_runs: BTreeSet<Diagnostic>,
     pub in_any_run: BTreeSet<Diagnostic>,
     /// Runs with an error in the log of a node.
     pub logged_errors: Group<1>,
-    /// Runs whose late recovery was excused.
+    /// Runs that missed the recovery deadline without failing, because other load had kept them waiting for a CPU.
     pub late: Group<1>,
-    /// Runs that were executed again after a stall.
+    /// Runs that were executed again because a stall of the machine had left them without a verdict.
     pub repeated: Group<1>,
-    /// The runs whose test runner stopped at an accepted failure.
+    /// The number of runs whose test runner stopped early, at a failure that the workload accepts.
     pub stopped_early: u64,
     pub accepted: BTreeMap<Id, Covered>,
     pub excused_losses: u64,
@@ -52,15 +53,15 @@ pub struct Part {
     /// Whether any run injected a fault before its final drill. `not_injected` has the runs in which every injection failed.
     pub has_injected: bool,
     pub not_injected: Group<1>,
-    /// The sums of [`RunRecord::injections`].
+    /// For each kind of fault, how often it was due and injected: the sums of [`RunRecord::injections`].
     pub injections: BTreeMap<String, Injections>,
     /// The times to recover, by the kind of fault and the services of its victims.
     pub recoveries: BTreeMap<(String, BTreeSet<String>), Times>,
     /// The operations of ordinary runs. Runs that try listed fault situations are left out, because they consist mostly of an outage.
     pub ordinary_operations: OperationCounts,
-    /// How many situations were tried of the sweep, the first runs that try each fault, moment and load once.
+    /// How many fault scenarios the campaign's first runs have tried. Those runs try each fault, timing and load once.
     pub swept: u64,
-    /// The id of the first run that reached each I/O point and assertion.
+    /// For each reached I/O point (a place where a node writes or sends) and assertion, the first run that reached it.
     pub features: BTreeMap<Feature, u64>,
     /// How many runs reached each mark (a rare code path that the target declares).
     pub reached: BTreeMap<String, u64>,
@@ -70,11 +71,10 @@ pub struct Part {
     pub suspicions: BTreeMap<Suspicion, Failures>,
     /// For each symptom, the properties that were violated as a consequence of that symptom.
     pub consequences: BTreeMap<String, BTreeSet<Property>>,
-    /// Unknown runs by reason.
     pub(super) reasons: BTreeMap<String, Group<1>>,
 }
 
-/// The distinct failures that one accepted id covers: their narrower ids, and their crash sites.
+/// The distinct failures that one id in the workload's `accept` matches: their more specific ids and crash sites.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Covered {
     pub narrower: BTreeSet<Id>,
@@ -172,7 +172,7 @@ impl Part {
             let is_masked = shared.run.masks(outcome);
             let is_vacuous = match outcome.verdict {
                 Verdict::Valid => outcome.checked == Some(0),
-                // An accepted crash leaves open whether the system would have served in time.
+                // After a crash that the workload accepts, nobody knows whether the system would have served in time.
                 Verdict::Unknown(_) => shared.run.is_accepted() && outcome.property.is_timed(),
                 Verdict::Invalid(_) => false,
             };
@@ -247,7 +247,6 @@ impl Part {
         }
     }
 
-    /// Adds the facts of a run from which the workload's diagnostics follow.
     fn add_doubts(&mut self, place: Place, shared: &Shared<'_>) {
         let run = shared.run;
         self.excused_losses += run.excused_losses.unwrap_or(0);
@@ -317,7 +316,6 @@ fn count<K: Ord, const MOST: usize>(
     run: &Shared<'_>,
 ) {
     if !groups.contains_key(&key) && groups.len() == MOST_KINDS {
-        // The limit of groups is reached, so the run gets no group. The tally still counts the run.
         return;
     }
     groups.entry(key).or_default().add(place, run);

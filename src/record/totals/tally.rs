@@ -10,7 +10,7 @@ use serde::Serialize;
 pub struct Tally {
     pub valid: u64,
     pub invalid: u64,
-    /// The invalid runs that have only accepted findings.
+    /// The invalid runs whose failures are all listed in the workload's `accept`.
     pub accepted: u64,
     pub unknown: u64,
     pub operations: OperationCounts,

@@ -8,8 +8,7 @@ use std::collections::BTreeMap;
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Times {
     runs: u64,
-    /// Each bucket's longest time and its count. The key is the number of dropped low bits, and the eight leading bits of a
-    /// time.
+    /// Each bucket's longest time and count. The key is a time's number of dropped low bits and its eight leading bits.
     counts: BTreeMap<(u32, u64), (Nanos, u64)>,
 }
 

@@ -1,8 +1,8 @@
-//! The baseline: what the reader tries before the faults, and again after the final reads.
+//! The baseline: what works before the faults, and must work again after them. One client, the *reader*, tests it.
 //!
-//! The reader first reads the initial value of each key, and then [surveys](super::survey) which operations work at which node. A survey is
-//! recorded in the history only if later reads could see its writes. So the survey after the faults is omitted unless a drill or a drain
-//! follows, and the final reads stay the last operations. [Bursts](super::bursts) of concurrent reads follow each survey.
+//! The reader first reads the initial value of each key, and then [surveys](super::survey) which operations work at
+//! which node. [Bursts](super::bursts) of concurrent reads follow each survey. The survey after the faults enters the
+//! history only if later reads could see its writes: if nodes are then taken down again, or queues are drained.
 
 use super::bursts::Bursts;
 use super::survey::Survey;
@@ -15,7 +15,8 @@ use chaos_plan::facts::probe::Stage;
 use chaos_plan::plan::PlannedOperation;
 
 impl Driver<'_> {
-    /// Records the baseline. The plan can [start](Driver::start) when the driver is [idle](Driver::is_idle) again.
+    /// Tests what works before any fault. The plan can [start](Driver::start) once the driver is
+    /// [idle](Driver::is_idle).
     pub fn record_baseline(&mut self, now: Nanos) {
         assert_eq!(self.phase, Phase::Booted, "the baseline precedes the plan");
         self.now = now;
@@ -27,7 +28,7 @@ impl Driver<'_> {
         self.phase == Phase::Booted
     }
 
-    /// Reads the initial value of the key with this index. After the last key, begins the survey.
+    /// Reads the initial value of the key with this index. After the last key, begins to test which operations work.
     pub(super) fn read_initial_state(&mut self, key: usize) {
         if let Some(name) = self.plan.baseline.keys.get(key) {
             self.phase =
@@ -39,7 +40,8 @@ impl Driver<'_> {
         self.continue_baseline(true);
     }
 
-    /// Repeats the survey after the faults. The deadline includes the time of a boot, because the last fault may have restarted a node.
+    /// Begins to retry, after the faults, the operations that worked before them. The deadline includes the time of a
+    /// boot, because the last fault may have restarted a node.
     pub(super) fn compare(&mut self) {
         let boot = self.ready().saturating_sub(self.plan.schedule.start.observe);
         self.phase = Phase::Comparison;
@@ -50,25 +52,24 @@ impl Driver<'_> {
         self.continue_baseline(true);
     }
 
-    /// Whether the reader is surveying the nodes, before or after the faults.
+    /// Whether the driver is testing which operations work at which node, before or after the faults.
     pub(super) fn is_surveying(&self) -> bool {
         matches!(self.phase, Phase::Baseline | Phase::Comparison)
     }
 
-    /// Whether the client's current request is a surveyed operation itself, and not a follow-up such as `ack` or `release`.
+    /// Whether the client's request tests if an operation works at a node. A follow-up such as `ack` does not count.
     pub(super) fn is_trial(&self, client: usize) -> bool {
         self.is_surveying() && self.clients[client].succeeded.is_none()
     }
 
-    /// Whether the reader is reading the initial values or surveying the nodes. No other client works then.
+    /// Whether initial values are being read, or operations tested at each node. Only one client works then.
     pub(super) fn is_in_baseline(&self) -> bool {
         self.is_surveying() || matches!(self.phase, Phase::InitialState { .. })
     }
 
-    /// Whether operations enter the history now.
     pub(super) fn is_recording(&self) -> bool {
         match self.phase {
-            // If the API has a probe write, `surveyed` records the initial values as such writes, so these reads are omitted.
+            // If the API has a suitable write, `surveyed` records initial values as writes instead of as reads.
             Phase::InitialState { .. } => Api::of(&self.profile).probe.is_none(),
             Phase::Comparison => self.nemesis.has_drill() || self.drains(),
             Phase::Recovery { .. } => self.phases.ready.is_some(),
@@ -76,7 +77,7 @@ impl Driver<'_> {
         }
     }
 
-    /// Handles the result of an initial read or a surveyed operation. Follow-up operations do not come here.
+    /// Handles the result of reading a key's initial value, or of testing whether an operation works at a node.
     pub(super) fn surveyed(&mut self, op: &Op, done: &Completion) {
         if let Some(survey) = &mut self.survey {
             return survey.record(op, done, self.status);
@@ -101,7 +102,7 @@ impl Driver<'_> {
         }
     }
 
-    /// Gives the reader its next operation, or ends the phase.
+    /// Schedules the next request that reads an initial value or tests an operation at a node, or ends the phase.
     pub(super) fn continue_baseline(&mut self, has_succeeded: bool) {
         if let Phase::InitialState { key, deadline } = self.phase {
             let name = &self.plan.baseline.keys[key];
@@ -130,11 +131,11 @@ impl Driver<'_> {
             };
         } else if let Some(bursts) = &mut self.bursts {
             bursts.repeat(self.now, &readable);
-            // The survey may have used up the stage's time, so the bursts get a full recovery time of their own.
+            // Retrying the operations may have used up the time, so the concurrent reads get a full recovery time.
             self.wait.usual = self.wait.usual.max(self.now + self.plan.time_to_recover());
         }
         if self.bursts.is_some() {
-            // Close the reader's connection, which would block the bursts at a server that serves one connection at a time.
+            // This client's open connection would block the concurrent reads at a server that serves one at a time.
             self.commands.push_back(Command::Disconnect { client: self.reader() });
         }
         self.continue_bursts();
@@ -188,7 +189,8 @@ impl Driver<'_> {
         self.phase = Phase::Booted;
     }
 
-    /// Ends the comparison with the baseline. If `survey` is still set it has failed, so the verdict is final and overtime ends.
+    /// Ends the check that operations work as before the faults. If `survey` is still set, the check has failed, so
+    /// later checks need not wait beyond the recovery time.
     fn end_comparison(&mut self) {
         if self.survey.take().is_some() {
             self.end_overtime();

@@ -17,9 +17,10 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// The first session id of a burst's clients, far above all other session ids.
 const FIRST_SESSION: u64 = 1_000_000_000;
-/// The width stops doubling once a burst takes longer than this.
+/// The number of concurrent reads stops doubling once a batch of them takes longer than this.
 const SLOW: Nanos = Nanos::from_millis(150);
-/// The number of passes that must work in a row at the final width. It doubles after a failed pass, since success may then be chance.
+/// How many times in a row each node must serve the final number of concurrent reads before the faults. Twice as many
+/// are required after a failure, since a success may then be chance.
 const CONFIRMATIONS: u32 = 2;
 /// The HTTP statuses with which a server deliberately limits concurrency: Conflict, Locked and Too Many Requests.
 const DELIBERATE_STATUSES: [u16; 3] = [409, 423, 429];
@@ -30,17 +31,17 @@ pub(super) struct Bursts<'a> {
     timeout: Nanos,
     first_client: usize,
     sessions: Vec<Session>,
-    /// The nodes that served reads in the baseline.
+    /// The nodes that served reads before the faults.
     nodes: BTreeSet<NodeId>,
     width: u8,
-    /// Whether a burst has failed before the faults, so that the width was halved.
+    /// Whether concurrent reads have failed before the faults, so that their number, `width`, was halved.
     is_limited: bool,
-    /// The nodes that the present pass has yet to try.
+    /// The nodes that have yet to get their concurrent reads in the current pass over all nodes.
     queue: VecDeque<NodeId>,
-    /// The number of passes that were begun with this width.
+    /// How many passes over all nodes have begun with the current number of concurrent reads.
     passes: u32,
     pass_began: Nanos,
-    /// The duration of the slowest successful burst.
+    /// The longest time that a successful batch of concurrent reads has taken.
     slowest: Option<Nanos>,
     burst: Option<Burst>,
     /// The last result of each node after the faults. None before the faults.
@@ -50,7 +51,6 @@ pub(super) struct Bursts<'a> {
 struct Burst {
     node: NodeId,
     began: Nanos,
-    /// The clients whose reads have not completed.
     pending: BTreeSet<usize>,
     /// The clients whose response matched the workload's `refused` rule. For a read, that arrives as a redirect to no node.
     declined: BTreeSet<usize>,
@@ -58,7 +58,7 @@ struct Burst {
 }
 
 impl<'a> Bursts<'a> {
-    /// Returns None if the plan's baseline has no concurrent reads.
+    /// Returns None if the plan does not test concurrent reads.
     pub(super) fn new(
         plan: &'a Plan,
         profile: &Profile,
@@ -67,7 +67,8 @@ impl<'a> Bursts<'a> {
     ) -> Option<Bursts<'a>> {
         let most = plan.baseline.concurrency?;
         let key = match plan.load.final_reads.first()? {
-            // Read the probe key, whose data does not grow. Slower reads would overlap more, and could hit a limit that no fault caused.
+            // Read a key that no other client writes. Reads of growing data get slower and overlap more, so they could
+            // hit a concurrency limit that no fault caused.
             Value::Text(_) if Api::of(profile).probe.is_some() => &behaviour::Probe::KEY.into(),
             key => key,
         };
@@ -89,7 +90,7 @@ impl<'a> Bursts<'a> {
         })
     }
 
-    /// The requests of the next burst. The list is empty while a burst is running, and None means that no burst follows.
+    /// The next batch of concurrent reads. Empty while a batch is running, and None if no batch follows.
     pub(super) fn next(&mut self, now: Nanos) -> Option<Vec<Command>> {
         match &self.burst {
             Some(burst) if !burst.pending.is_empty() => Some(Vec::new()),
@@ -98,7 +99,7 @@ impl<'a> Bursts<'a> {
         }
     }
 
-    /// Sends the next burst before the faults. Returns None once the largest width that works is known.
+    /// Sends the next batch of concurrent reads before the faults. None once it is known how many reads work at once.
     fn measure(&mut self, now: Nanos) -> Option<Vec<Command>> {
         match self.burst.take() {
             Some(burst) if burst.errors.is_empty() => {
@@ -125,13 +126,13 @@ impl<'a> Bursts<'a> {
         self.send(now, self.slowest.map_or(self.timeout * 2, |time| time * 4 + SLOW))
     }
 
-    /// Begins the first pass after the faults, at the nodes that serve now.
+    /// Begins to repeat the concurrent reads after the faults, at the nodes that serve single reads.
     pub(super) fn repeat(&mut self, now: Nanos, readable: &BTreeSet<NodeId>) {
         (self.after, self.pass_began) = (Some(BTreeMap::new()), now);
         self.queue = readable.iter().copied().collect();
     }
 
-    /// Begins a further pass, at the nodes where no burst has worked yet.
+    /// Queues another attempt at each node that has not yet served its concurrent reads after the faults.
     pub(super) fn begin_pass(&mut self, at: Nanos) {
         let works = |node: &NodeId| {
             self.after.as_ref().and_then(|all| all.get(node)).is_some_and(Sample::works)
@@ -140,7 +141,7 @@ impl<'a> Bursts<'a> {
         self.pass_began = at;
     }
 
-    /// Sends the next burst after the faults. Returns None once enough nodes work or the pass is over.
+    /// Sends the next batch of concurrent reads after the faults. None once enough nodes work or all were tried.
     fn compare(&mut self, now: Nanos) -> Option<Vec<Command>> {
         let after = self.after.as_mut().filter(|_| self.width > 1)?;
         if let Some(Burst { node, errors, .. }) = self.burst.take() {
@@ -152,7 +153,7 @@ impl<'a> Bursts<'a> {
         if after.values().filter(|sample| sample.works()).count() >= self.nodes.len() {
             return None;
         }
-        // The timeout grows with the width, because a node may serve the requests one after the other.
+        // The timeout grows with the number of reads, because a node may serve them one after the other.
         self.send(now, self.timeout * u64::from(self.width))
     }
 
@@ -208,7 +209,7 @@ impl<'a> Bursts<'a> {
         };
         let burst = self.burst.as_mut().expect("a burst outlasts its reads");
         burst.pending.remove(&client);
-        // A deliberate refusal limits the width before the faults, but does not count as a failure after them.
+        // A deliberate refusal, such as 429, lowers the concurrency before the faults, and is no failure after them.
         let is_deliberate = status.is_some_and(|status| DELIBERATE_STATUSES.contains(&status))
             || (status.is_none() && burst.declined.contains(&client))
             || declared_refusal(self.plan, &done, status).is_some();
@@ -218,7 +219,6 @@ impl<'a> Bursts<'a> {
         Command::Disconnect { client }
     }
 
-    /// Adds the results of the bursts to the survey's samples.
     pub(super) fn add_to(&self, samples: &mut Samples) {
         let Some(after) = self.after.as_ref().filter(|_| self.width > 1) else { return };
         let worked = |node: &NodeId| Sample::new(Probe::Concurrent(self.width), *node, Ok(()));

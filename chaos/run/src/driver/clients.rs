@@ -12,7 +12,7 @@ use chaos_plan::plan::template::TestCommand;
 use chaos_plan::plan::{OPEN_ENDED, PlannedOperation, Timeouts};
 use std::borrow::Cow;
 
-/// The upper limit to which the reader's timeouts grow in overtime.
+/// The limit to which the timeout of a final read grows while the cluster is late to recover.
 const LONGEST_READ: Nanos = Nanos::from_secs(20);
 
 pub(super) struct Client<'a> {
@@ -21,28 +21,26 @@ pub(super) struct Client<'a> {
     /// The index of the operation that is under way or comes next.
     pub(super) next: usize,
     state: ClientState,
-    /// When the client sent its last operation.
     began: Nanos,
-    /// The workflow's operation, which is sent instead of the planned one.
+    /// An operation that the client API adds, such as `ack`. It is sent instead of the planned operation.
     follow_up: Option<PlannedOperation>,
     /// Whether the first request for the current planned operation succeeded. None until that request has completed.
     pub(super) succeeded: Option<bool>,
-    /// Whether that first request definitely failed (`fail`, not `info`).
+    /// Whether the first request for the current planned operation definitely failed (`fail`, not `info`).
     pub(super) has_failed: bool,
     /// The last node at which the client program got an unknown outcome, and the time until which operations start at other nodes.
     shunned: Option<(NodeId, Nanos)>,
-    /// The node that served the current operation, if another one was asked. The history names this node.
+    /// The node that served the current operation, if the client asked a different node. The history names this node.
     pub(super) served_by: Option<NodeId>,
-    /// The node to which the client has sent its current request.
     pub(super) asked: Option<NodeId>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum ClientState {
     Idle,
-    /// The client sends its follow-up operation at the next alarm.
+    /// The client sends the operation in `follow_up` when its timer fires.
     Ready,
-    /// The client's workflow resumes at the next alarm.
+    /// The client API has asked for a pause, and chooses the client's next step when its timer fires.
     Waiting,
     Sending,
 }
@@ -68,12 +66,12 @@ impl<'a> Client<'a> {
         self.operations.get(self.next)
     }
 
-    /// The operation that is under way.
     pub(super) fn sending(&self) -> Option<&Op> {
         Some(&self.follow_up.as_ref().or(self.planned())?.op)
     }
 
-    /// Gives a write of the drill a new value for its retry. The last attempt may have happened, so a unique constraint could reject it.
+    /// Gives a write that tests whether the cluster serves a new value for its retry. The failed attempt may have taken
+    /// effect, so a unique constraint could reject the same value.
     fn renumber(&mut self) {
         if let Some(planned) = self.operations.to_mut().get_mut(self.next)
             && let Value::Text(text) = &mut planned.op.value
@@ -89,7 +87,6 @@ impl<'a> Client<'a> {
 }
 
 impl<'a> Driver<'a> {
-    /// The test command that a client's operation names.
     fn test_command(&self, index: usize) -> Option<&'a TestCommand> {
         self.plan.load.template.as_ref()?.named(&self.clients[index].planned()?.op.f)
     }
@@ -129,7 +126,8 @@ impl<'a> Driver<'a> {
         }
     }
 
-    /// Asks the workflow for a client's next step. If there is no workflow, the client is done with its operation.
+    /// Asks the client API's workflow, which adds steps such as `ack`, what the client does next. Without a workflow,
+    /// the client is done with its operation.
     fn consult(
         &mut self,
         index: usize,
@@ -177,9 +175,9 @@ impl<'a> Driver<'a> {
         }
     }
 
-    /// The reader's timeouts, which grow so that a slow read of much data does not look like an outage. Once
-    /// a third of the recovery time has passed, they are a third of the remaining time, which leaves time to
-    /// ask other nodes. In overtime they are a third of the time waited so far.
+    /// The timeouts of the client that does the final reads. They grow, so that a slow read of much data does not look
+    /// like an outage. Once a third of the recovery time has passed, they are a third of the remaining time, which
+    /// leaves time to ask other nodes. After the recovery time, they are a third of the time waited so far.
     fn reader_timeouts(&self) -> Timeouts {
         let usual = self.sessions.timeouts;
         let deadline = match self.phase {
@@ -193,7 +191,7 @@ impl<'a> Driver<'a> {
         if left > self.plan.time_to_recover() * 2 / 3 {
             return usual;
         }
-        // The errors of a survey's last pass are the ones reported, so its timeouts must not shrink as the deadline nears.
+        // When operations are retested, the last errors are reported, so timeouts must not shrink near the deadline.
         let left = if self.is_surveying() { left.max(self.plan.oracle.recovery / 3) } else { left };
         let least =
             self.overdue(self.now).map_or(left, |overdue| overdue.waited.min(LONGEST_READ * 3)) / 3;
@@ -278,7 +276,8 @@ impl<'a> Driver<'a> {
     fn completed(&mut self, index: usize, done: &Completion, is_response: bool) {
         if self.is_in_baseline() && self.clients[index].succeeded.is_none() {
             let op = self.clients[index].operations[0].op.clone();
-            // A workflow may first finish an earlier operation, such as a release. That result is not surveyed, and the survey asks again.
+            // The client may first finish an earlier operation, such as releasing a lock. That result says nothing
+            // about the operation under test, which is then sent again.
             let is_other = self.clients[index].follow_up.as_ref().is_some_and(|it| it.op.f != op.f);
             if !(is_other && (done.kind == EventType::Ok || is_response)) {
                 self.surveyed(&op, done);
@@ -348,7 +347,6 @@ impl<'a> Driver<'a> {
         self.end_wait_for_clients();
     }
 
-    /// Ends a phase that waits for all clients, if they are done.
     pub(super) fn end_wait_for_clients(&mut self) {
         match self.phase {
             Phase::Quiescing if self.clients.iter().all(Client::is_done) => self.compare(),
@@ -365,8 +363,8 @@ impl<'a> Driver<'a> {
         self.consult(self.reader(), |workflow, turn| workflow.drain(turn));
     }
 
-    /// Ends a drain, or begins another. A drain stops when no work is pending or nothing has progressed for its timeout. If work
-    /// is still pending, a second drain uses the overtime as its timeout, and a third follows a jump of the nodes' date.
+    /// Ends an attempt to drain the queues, which stops when no work is pending or none progresses for a timeout. If
+    /// work remains, a second attempt has a longer timeout, and a third follows a jump of the nodes' date.
     fn end_drain(&mut self) {
         let is_awaited =
             self.plan.oracle.checks.iter().any(|check| check.stage() == Some(Stage::Drain))
@@ -388,7 +386,7 @@ impl<'a> Driver<'a> {
         (self.phase, self.wait.usual) = (Phase::Over, Nanos::MAX);
     }
 
-    /// Schedules a client's next operation. If the reader has none left, ends the phase that waited for it.
+    /// Schedules a client's next operation. If the final reads are complete, ends the phase that waited for them.
     fn advance(&mut self, index: usize, succeeded: bool) {
         let reader = self.reader();
         let is_open = self.phase == Phase::Faults && self.plan_time() < self.duration;
@@ -401,7 +399,7 @@ impl<'a> Driver<'a> {
             read.first = None;
         }
         client.next = match index == reader {
-            // The reader repeats an operation until it succeeds.
+            // The client of the final reads repeats an operation until it succeeds.
             true => client.next + usize::from(succeeded),
             false if is_open => client.next + 1,
             false => client.operations.len(),

@@ -9,7 +9,7 @@ use chaos_plan::plan::Property;
 use chaos_plan::plan::template::{CommandKind, Template};
 use std::collections::VecDeque;
 
-/// The polling interval of a stage that is healthy, but has not yet been healthy for long enough.
+/// How often to repeat a health check that passes, but has not yet passed for long enough.
 const STEADY_POLL: Nanos = Nanos::from_millis(100);
 
 /// How long the driver waits for a worker to reconnect to an otherwise healthy cluster. If it does not, that is only a warning.
@@ -19,52 +19,51 @@ const RECONNECT: Nanos = Nanos::from_secs(15);
 pub enum Task {
     /// Kill the test commands that still run.
     Interrupt,
-    /// Take one [`Reading`] of the services, the election or the suite.
+    /// Check once the health of the services, the election or the test suite, and report a [`Reading`].
     Sample(Stage),
     /// Run the test command of this kind, if the plan has one.
     Run(CommandKind),
 }
 
-/// The result of one check of a recovery stage.
+/// The result of checking once, after the faults, the health of the services, the election or the test suite.
 #[derive(Clone, Debug)]
 pub struct Reading {
     /// What each node showed. The driver fills in the times.
     pub samples: Samples,
-    /// How long the stage must stay healthy without interruption before it passes.
+    /// How long the check must keep succeeding without interruption before it counts as passed.
     pub steady: Nanos,
     pub outlook: Outlook,
 }
 
-/// Whether waiting longer can help a stage that has not passed.
+/// Whether waiting longer can help a health check that still fails after the faults.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outlook {
     MayRecover,
-    /// The stage gets only its usual time, because overtime would not change the verdict.
+    /// The check is retried only for the workload's recovery time, because waiting longer would not change the verdict.
     UsualTimeOnly,
-    /// If the stage does not pass in its usual time, the workload is wrong, and the run is inconclusive for this reason.
+    /// If the check still fails after the recovery time, the workload is wrong, and the run ends with this error.
     Misdescribed(String),
-    /// A node has crashed. The crash is what gets reported, so the stage ends at once.
+    /// A node has crashed. The crash is what gets reported, so the check is not retried.
     Hopeless,
 }
 
 #[derive(Default)]
 pub(super) struct Ending {
-    /// The tasks that remain; the first of them is running.
+    /// The final checks and test commands that remain; the first of them is running.
     tasks: VecDeque<Task>,
-    /// When the present task and its last attempt began.
     began: Nanos,
     attempted: Nanos,
     attempts: u32,
-    /// Since when the current stage has been healthy without interruption.
+    /// Since when the current health check has succeeded without interruption.
     holds_since: Option<Nanos>,
     /// When all workers were connected again: the time of the first sample after the last one that showed a disconnected worker.
     reconnected: Nanos,
-    /// When the last fault ended, counting those of the drill.
+    /// When the last fault ended, including faults that were injected after the recovery to test the remaining nodes.
     disturbed: Nanos,
 }
 
 impl Driver<'_> {
-    /// Begins the last tasks, when the work of the clients [is over](Driver::is_over).
+    /// Begins the final health checks and test commands, when the work of the clients [is over](Driver::is_over).
     pub fn begin_ending(&mut self, now: Nanos) {
         self.now = now;
         self.commands.clear();
@@ -93,7 +92,7 @@ impl Driver<'_> {
         self.begin_task();
     }
 
-    /// The task that is running, or None once the run is over.
+    /// The final health check or test command that is running, or None once the run is over.
     pub fn task(&self) -> Option<Task> {
         self.ending.tasks.front().copied()
     }
@@ -102,7 +101,7 @@ impl Driver<'_> {
         (self.ending.began, self.ending.attempts, self.ending.holds_since) = (self.now, 0, None);
         self.ending.reconnected = Nanos::ZERO;
         let since = match self.task() {
-            // The deadline of the election counts from the end of the drill, which may have killed the leader.
+            // The election's deadline counts from the very last fault, since a kill after recovery may hit the leader.
             Some(Task::Sample(Stage::Election)) => self.ending.disturbed,
             _ => {
                 self.phases.healed.unwrap_or_default().max(self.last_arrival())
@@ -123,7 +122,7 @@ impl Driver<'_> {
         self.commands.extend(self.task().map(Command::Perform));
     }
 
-    /// Handles the result of the current task. `reading` is None for a command, and for a stage that cannot be sampled.
+    /// Handles the result of a final check or test command. `reading` is None for a command or an unavailable check.
     pub(super) fn performed(&mut self, reading: Option<Reading>) {
         match reading.and_then(|reading| self.next_attempt(reading)) {
             Some(time) => self.wake(time, Alarm::Task),
@@ -134,7 +133,7 @@ impl Driver<'_> {
         }
     }
 
-    /// When to sample the stage again, or None if it has passed or failed.
+    /// When to repeat the health check, or None if it has passed or finally failed.
     fn next_attempt(&mut self, Reading { mut samples, steady, outlook }: Reading) -> Option<Nanos> {
         let Ending { began, attempted, attempts, .. } = self.ending;
         (samples.began, samples.settled) = (began, self.now);
@@ -155,7 +154,7 @@ impl Driver<'_> {
             return None;
         }
         self.ending.holds_since = None;
-        // Allow a second attempt even if earlier stages used up the time: a pool finds its broken connections only by using them.
+        // Retry once even if earlier checks used up the time: a pool finds its broken connections only by using them.
         let least = if attempts == 1 { self.now + Nanos(1) } else { began };
         self.wait.usual = self.wait.usual.max(least).max(began + steady);
         let is_over = attempted >= self.wait.usual;

@@ -50,7 +50,7 @@ impl Driver<'_> {
         }
     }
 
-    /// Ends the fault phase because the load has ended. A run with a script continues until the script ends.
+    /// Ends the fault phase because the program that generates the load has exited. A scripted run continues.
     pub(super) fn end_early(&mut self) {
         if self.phase == Phase::Faults && self.script.is_none() {
             self.nemesis.cancel();

@@ -1,4 +1,4 @@
-//! The first stages of the recovery: the reader reads all keys, and repeats that until the reads show all writes.
+//! The final reads: after the faults, one client reads all keys, and repeats that until the reads show all writes.
 //!
 //! The checked properties decide whether a round of reads suffices. Every round is recorded, and the properties check
 //! the last. Transactions have [their own wait](chaos_node::commits), which ends when any one node has shown a write.
@@ -11,12 +11,12 @@ use chaos_plan::facts::probe::{Outcome, Probe, Sample, Samples, Stage};
 use chaos_property::{Execution, Phases};
 use std::collections::BTreeMap;
 
-/// The last responses of the user's server to the reader. If the server only refuses, a control run decides whether that is a failure.
+/// The last responses of the user's server to the final reads. If it only refuses them, a re-execution without faults
+/// decides whether that is a failure.
 #[derive(Default)]
 pub(super) struct LastResponses {
     /// The last response of each node that has ever responded, with the start of its current streak of failures.
     responses: BTreeMap<NodeId, LastResponse>,
-    /// When each node was last asked.
     asked: BTreeMap<NodeId, Nanos>,
 }
 
@@ -83,7 +83,7 @@ impl Driver<'_> {
         self.last_responses.samples(since, &self.nemesis.drill_victims())
     }
 
-    /// Schedules the final reads for the time `reads`. `deaths` is the number of nodes that the drill has killed so far.
+    /// Schedules the final reads for the time `reads`. `deaths` counts the nodes taken down after the first recovery.
     pub(super) fn recover(&mut self, deaths: usize, reads: Nanos) {
         (self.phase, self.wait.since) = (Phase::Recovery { deaths }, self.now);
         self.wait.begin(Stage::Reads, self.usual_end(), self.now);
@@ -114,8 +114,9 @@ impl Driver<'_> {
         self.wait.usual += time;
     }
 
-    /// The time at which the cluster counts as recovered, now that the reads have succeeded. If it is late only because of time that chaos
-    /// added, that time is subtracted. The result stays after the last fault, which would otherwise count as part of the drill.
+    /// The time at which the cluster counts as recovered, given that the reads have just succeeded. If it is late only
+    /// because of time that chaos added, that time is subtracted. The result stays after the last fault, because a
+    /// fault that follows the recovery would count as part of the final test with nodes down.
     fn time_of_recovery(&self) -> Nanos {
         let is_late = self.now + self.excluded > self.wait.usual;
         if is_late && (self.plan.has_deadline() || self.now <= self.wait.usual) {
@@ -129,7 +130,7 @@ impl Driver<'_> {
     }
 
     /// Replaces [`Driver::record_baseline`] if a fault was injected during the boot, and the cluster does not serve
-    /// yet. The cluster gets the same time to recover as after any fault, and then the baseline is recorded.
+    /// yet. The cluster gets the same time to recover as after any fault, before operations are tested.
     pub fn await_first_service(&mut self, now: Nanos) {
         let mut operations = self.plan.after_death(0);
         operations.drain(..self.plan.last_reads().len().saturating_sub(1));
@@ -183,12 +184,12 @@ impl Driver<'_> {
         }
     }
 
-    /// The least time between two attempts of the reader.
+    /// The minimum pause between two attempts of a final read. It is zero until the recovery time is exceeded.
     pub(super) fn backoff(&self) -> Nanos {
         self.overdue(self.now).map_or(Nanos::ZERO, |overdue| Pace::Request.pause(overdue.waited))
     }
 
-    /// Continues after the reader has read all keys, which shows that the cluster serves.
+    /// Continues after the final reads of all keys have succeeded, which shows that the cluster serves.
     pub(super) fn end_reads(&mut self, deaths: usize) {
         self.pass_stage();
         if self.phases.ready.is_none() {

@@ -30,7 +30,6 @@ struct Lossy {
     pause: Nanos,
 }
 
-/// Wraps the workflow in `Lossy` if the plan allows lost messages and checks recovery. Otherwise returns the workflow unchanged.
 pub(super) fn wrap(inner: Box<dyn Workflow>, plan: &Plan, profile: &Profile) -> Box<dyn Workflow> {
     if plan.oracle.allowed_loss != Some(AllowedLoss::Messages)
         || plan.baseline.operations.is_empty()

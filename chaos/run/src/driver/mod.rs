@@ -64,7 +64,7 @@ const FINAL_EVENTS: usize = 128;
 pub enum Event<'a> {
     /// The time of a [`Command::Wake`] has come.
     Alarm(Alarm),
-    /// The one result of a [`Command::Send`] or [`Command::Sleep`].
+    /// The result of a [`Command::Send`] or [`Command::Sleep`]. Each such command has exactly one.
     Attempt { client: usize, attempt: Attempt },
     /// The HTTP status of the response that the next `Attempt` event reports.
     Status(u16),
@@ -77,11 +77,11 @@ pub enum Event<'a> {
     Down { node: NodeId, crashed: bool },
     /// The backend has finished executing an [`Order::Terminate`], an [`Order::Run`] or an [`Order::Idle`].
     Executed { fault: usize, node: NodeId },
-    /// A thread has reached the I/O point that an [`Order::Arm`] named, and is suspended there until the fault is injected.
+    /// A thread is suspended just before the write or send that an [`Order::Arm`] named, until the fault is injected.
     Held { fault: usize },
     /// A program under test has asked for a period without faults.
     Quiet { until: Nanos },
-    /// The program that was the only load has finished, so further faults would test nothing.
+    /// The program that generated all client load has finished, so further faults would test nothing.
     LoadEnded,
     /// The node of a [`Command::FindListener`] listens on a port. The driver issues no command in response.
     Listening(NodeId),
@@ -103,7 +103,7 @@ pub enum Alarm {
     Heal,
     /// The next burst of concurrent reads is due.
     Burst,
-    /// The next attempt of the current [`Task`] is due.
+    /// The next attempt of the current [`Task`], a health check at the end of the run, is due.
     Task,
 }
 
@@ -136,7 +136,7 @@ pub enum Command {
     FindViolation,
     /// Advance the wall clocks of all nodes by this duration.
     AdvanceDate(Nanos),
-    /// Perform one of the last tasks of the run. The driver issues this command only after [`Driver::begin_ending`].
+    /// Perform a final health check or test command. The driver issues this only after [`Driver::begin_ending`].
     Perform(Task),
     /// Abort the run as inconclusive, for this reason.
     GiveUp(String),
@@ -164,7 +164,7 @@ pub struct Booted<'a> {
     pub can: &'a dyn Fn(&str) -> bool,
     /// Whether nodes deduplicate retried requests. If they do not, a write is not retried once it may have been executed.
     pub deduplicates: bool,
-    /// Whether a read may take longer as the data grows. Then the reader's timeouts grow, too.
+    /// Whether a read may take longer as the data grows. Then the timeouts of the final reads grow, too.
     pub has_slow_reads: bool,
 }
 
@@ -185,7 +185,7 @@ impl Booted<'_> {
 
 /// The state machine that drives one run through its phases.
 pub struct Driver<'a> {
-    /// The plan, or only its head if the backend delivers it in parts.
+    /// The plan, or only its first part if the backend delivers the rest during the run.
     plan: &'a Plan,
     /// The length of the fault phase. It is `OPEN_ENDED` until the last part of the plan has arrived.
     duration: Nanos,
@@ -196,11 +196,12 @@ pub struct Driver<'a> {
     phase: Phase,
     phases: Phases,
     wait: Wait,
-    /// When the [timed reads](Plan::timed_reads) completed, if further final reads follow them.
+    /// When the [final reads that have a deadline](Plan::timed_reads) completed, if further final reads follow them.
     served: Option<Nanos>,
     /// The time up to which the wait for the final reads has been attributed either to the cluster or to chaos.
     accounted: Nanos,
-    /// The part of that wait which chaos caused and which extends the deadline: delayed messages and successful reads.
+    /// How much of the wait for the final reads chaos caused, by delaying messages and by its successful reads. This
+    /// time extends the deadline.
     excluded: Nanos,
     /// The newest term with a known leader, and that leader.
     leader: Option<(u64, NodeId)>,
@@ -213,9 +214,8 @@ pub struct Driver<'a> {
     deduplicates: bool,
     has_slow_reads: bool,
     workflow: Option<Box<dyn Workflow>>,
-    /// All clients, indexed by their [number](chaos_client::Clients).
     clients: Vec<Client<'a>>,
-    /// The survey of which operations work at which node. It is dropped once it has been repeated after the faults.
+    /// Tests which operations work at which node. It is dropped once that test has been repeated after the faults.
     survey: Option<Survey<'a>>,
     bursts: Option<Bursts<'a>>,
     /// The HTTP status of the attempt that is being handled.
@@ -232,7 +232,7 @@ pub struct Driver<'a> {
 enum Phase {
     /// The plan has not started. The backend reports what nodes observed while they booted.
     Booted,
-    /// The reader reads the initial value of the key with this index, and retries until the deadline.
+    /// One client reads the initial value of the key with this index, and retries until the deadline.
     InitialState {
         key: usize,
         deadline: Nanos,
@@ -241,19 +241,20 @@ enum Phase {
     Faults,
     /// The fault phase is over, but a node is still shutting down, a command is still running, or a delayed message is in flight.
     Healing,
-    /// The reader does the final reads. `deaths` is the number of nodes that the drill has killed so far.
+    /// One client does the final reads. `deaths` counts the nodes deliberately taken down after the first recovery.
     Recovery {
         deaths: usize,
     },
-    /// The reader repeats the final reads because they missed writes. `round` is when the current repetition began.
+    /// The final reads are repeated because they missed writes. `round` is when the current repetition began.
     Convergence {
         round: Nanos,
     },
-    /// The final reads are done. Slow clients must finish before the baseline is repeated, or they could see its unrecorded writes.
+    /// The final reads are done. Slow clients must finish before operations are retested at each node, or they could
+    /// see the writes of that test, which the history omits.
     Quiescing,
-    /// The reader repeats the operations that succeeded in the baseline.
+    /// One client repeats the operations that succeeded before the faults.
     Comparison,
-    /// The reader is done, and slow clients may finish until the deadline. Before a drain there is no deadline.
+    /// The final reads are done. Slow clients may finish until `deadline`, which is None if queues are drained next.
     Stragglers {
         deadline: Option<Nanos>,
     },
@@ -262,10 +263,10 @@ enum Phase {
 }
 
 impl<'a> Driver<'a> {
-    /// Creates a driver that accepts the observations of the boot until it is [started](Driver::start).
+    /// Creates a driver. Until it is [started](Driver::start), it accepts what nodes report while they boot.
     pub fn new(plan: &'a Plan, cluster: &Booted<'_>) -> Driver<'a> {
         let planned = plan.load.clients.iter().map(|client| Cow::Borrowed(&client.operations[..]));
-        // Two clients follow those of the plan: the probe, which only detects the end of the boot and is now idle, and the reader.
+        // Two clients follow the plan's: one only detected the end of the boot, and the other does the final reads.
         let all = planned.chain([Cow::Owned(Vec::new()), Cow::Owned(plan.last_reads())]);
         let client = |(operations, number)| Client::new(cluster.sessions.open(number), operations);
         let operations: usize =
@@ -331,7 +332,7 @@ impl<'a> Driver<'a> {
         }
     }
 
-    /// Adds the next part to the head of a plan that has started.
+    /// Adds further operations and faults to a running plan that the backend delivers in parts.
     pub fn extend(&mut self, now: Nanos, part: Part) {
         self.now = now;
         let before = self.nemesis.next();
@@ -457,7 +458,7 @@ impl<'a> Driver<'a> {
         self.follow(client, todo, is_response);
     }
 
-    /// Reports whether and how a node responded to a request: to the survey, the script and `last_responses`.
+    /// Records whether and how a node responded to a request, for the script and for the checks of recovery.
     fn note_response(&mut self, client: usize, attempt: &Attempt) {
         let Some(node) = self.clients[client].asked.take() else { return };
         let has_responded =

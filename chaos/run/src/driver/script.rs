@@ -14,14 +14,14 @@ impl Driver<'_> {
         }
     }
 
-    /// Whether the next [poll](Driver::play) would end or begin a step.
+    /// Whether the next [call of `play`](Driver::play) would end or begin a step of the script.
     pub fn is_between_steps(&self, now: Nanos) -> bool {
         self.phase == Phase::Faults
             && self.script.as_ref().is_some_and(|script| script.is_between_steps(now))
     }
 
-    /// Advances the script as far as possible, and heals the faults when it ends. A backend calls this after every event. `sent` counts the
-    /// messages that nodes have sent, if the backend knows them. `more` returns the steps that follow the head of the plan.
+    /// Advances the script as far as possible, and heals the faults when it ends. A backend calls this after every
+    /// event. `sent` counts the nodes' messages, if known. `more` returns further steps if the plan arrives in parts.
     pub fn play(&mut self, now: Nanos, sent: Option<Sent>, more: MoreSteps<'_>) {
         self.now = now;
         let Some(script) = self.script.as_mut().filter(|_| self.phase == Phase::Faults) else {
@@ -82,7 +82,6 @@ impl Driver<'_> {
         }
     }
 
-    /// Reports to the script that a client has no operation left.
     pub(super) fn release(&mut self, index: usize, succeeded: bool) {
         let submitted = index.checked_sub(self.reader() + 1);
         let Some(script) = &mut self.script else { return };

@@ -6,7 +6,6 @@ use chaos_plan::facts::probe::Stage;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// The maximum length, in bytes, of a test's name in a progress line.
 const LONGEST_NAME: usize = 60;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -16,7 +16,7 @@ use chaos_plan::plan::http::HttpRules;
 use chaos_plan::plan::{AllowedLoss, Plan, PlannedOperation};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-/// How long the survey before the faults waits for a node that does not respond, which may be a standby.
+/// How long to wait, before the faults, for a node that does not respond. It may be a standby that never will.
 const SILENCE: Nanos = Nanos::from_secs(2);
 
 /// The errors tolerated per operation and node if, before the faults, an operation both succeeded and failed at one node.
@@ -28,7 +28,7 @@ pub(super) struct Survey<'a> {
     plan: &'a Plan,
     /// The pairs of node and operation to try, in order. Writes come first, so that the reads can return their values.
     trials: Vec<(NodeId, &'static Operation)>,
-    /// The write operation whose values later reads must return, if the survey includes it.
+    /// The write operation whose values later reads must return, if it is among the operations to try.
     probe: Option<behaviour::Probe>,
     values: Values,
     rng: Rng,
@@ -38,13 +38,12 @@ pub(super) struct Survey<'a> {
     is_flaky: bool,
     /// The operations that have succeeded at each node before the faults.
     served: BTreeSet<(NodeId, &'static str)>,
-    /// The declared refusals seen before the faults, by operation and kind. True if a node that also served the operation sent the refusal,
-    /// as for an empty stock; such a refusal counts as a success. The others come from followers, and count as failures.
+    /// The refusals seen before the faults that the workload declares legitimate, by operation and kind. True if the
+    /// node also served the operation, as when stock runs out: that counts as a success. A follower's refusal does not.
     refusals: BTreeMap<(&'static str, String), bool>,
     round: Round,
     has_aged: bool,
     pub(super) pass_began: Nanos,
-    /// Whether any node has responded to the present request.
     pub(super) has_response: bool,
 }
 
@@ -77,7 +76,6 @@ struct Round {
 /// The results so far of the consecutive requests that try one operation at one node.
 #[derive(Default)]
 struct Streak {
-    /// The successes since the last failure.
     length: usize,
     longest: usize,
     failures: Vec<Outcome>,
@@ -87,7 +85,6 @@ struct Streak {
 }
 
 impl<'a> Survey<'a> {
-    /// Returns None if the plan has no operations to try.
     pub(super) fn new(plan: &'a Plan, profile: &Profile, now: Nanos) -> Option<Survey<'a>> {
         let all = plan.baseline.operations.iter().filter_map(|f| profile.operation(f));
         let (reads, mut writes): (Vec<&Operation>, Vec<_>) = all.partition(|it| it.reads);
@@ -328,7 +325,6 @@ impl<'a> Survey<'a> {
         }
     }
 
-    /// The nodes at which a read succeeded in the latest pass over all operations and nodes.
     pub(super) fn readable_nodes(&self) -> BTreeSet<NodeId> {
         let reads = self
             .round

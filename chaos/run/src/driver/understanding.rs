@@ -1,6 +1,6 @@
 //! Detects responses that chaos cannot interpret. They show an error in the workload or client program, not in the server.
 //!
-//! The run ends as inconclusive if a result has the wrong type, or if an operation's rule matches none of its baseline responses.
+//! A run is inconclusive if a result has the wrong type, or if no response to an operation before the faults parses.
 
 use super::{Command, Driver, Phase};
 use chaos_client::Attempt;
@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 
 #[derive(Default)]
 pub(super) struct Understanding {
-    /// For each operation of the baseline, a response that no rule matches. None once a response to that operation was understood.
+    /// By operation, a response before the faults that no rule matches. None once another response has matched a rule.
     unexplained: BTreeMap<String, Option<String>>,
     /// For each operation with a boolean result, whether the client program reports success as null instead of true.
     confirms_with_null: BTreeMap<String, bool>,
@@ -25,7 +25,6 @@ impl Understanding {
         ))
     }
 
-    /// Describes the type that the result should have, or returns None if the result has that type.
     fn expected_type(&mut self, f: &str, returns: Returns, result: &Value) -> Option<&'static str> {
         let (fits, name) = match (returns, result) {
             // A program may report success as null or as true, but not both: if it also returns true, its null would mean false.

@@ -35,7 +35,7 @@ impl Pace {
     /// The pause before the next attempt: a fraction of the time waited so far, which bounds the error of a measured recovery time.
     pub fn pause(self, waited: Nanos) -> Nanos {
         let (fraction, least, most) = match self {
-            // With longer pauses, the traffic of a worker would not count as sustained.
+            // With longer pauses, the check of a worker's network activity would not see its traffic as continuous.
             Pace::Poll => (10, 50, Nanos::from_secs(2)),
             Pace::Request => (10, 50, Nanos::MAX),
             Pace::Round => (2, 500, Nanos::MAX),
@@ -63,9 +63,9 @@ pub struct Stall {
 enum Date {
     Fixed,
     MayAdvance,
-    /// The date was advanced at this time, during the current stage.
+    /// The date was advanced at this time, while the run waited for the current recovery check.
     Advanced(Nanos),
-    /// The date was advanced at this time, during an earlier stage.
+    /// The date was advanced at this time, while the run waited for an earlier recovery check.
     AdvancedBefore(Nanos),
 }
 
@@ -74,7 +74,8 @@ pub(super) struct Wait {
     stage: Stage,
     /// When the last fault ended, or when the drill (the final test with nodes down) last killed a node.
     pub(super) since: Nanos,
-    /// When the time that `recovery` allows for the current stage ends. `Nanos::MAX` between stages.
+    /// When the time that `recovery` allows for the current check, such as the final reads, ends. `Nanos::MAX` while no
+    /// check is waiting.
     pub(super) usual: Nanos,
     /// The length of the whole wait, including the extra time beyond `usual`, counted from `since`. Zero if the run gets no extra time, or
     /// if waiting has become pointless.
@@ -84,14 +85,14 @@ pub(super) struct Wait {
     /// The time spent waiting for a CPU since `stalled_since`. This time extends a deadline that the workload states.
     stalled: Nanos,
     stalled_since: Nanos,
-    /// The last stage that was recorded as overdue, so that each stage is recorded only once.
+    /// The last recovery check that was recorded as overdue, so that each is recorded only once.
     noted: Option<Stage>,
     /// When an overdue run next checks whether it already has a violation that waiting cannot undo.
     next_check: Nanos,
 }
 
 impl Wait {
-    /// A single stall of this length can make the operations of clients fail, whatever their timeout.
+    /// A single wait for a CPU of this length can make the operations of clients fail, whatever their timeout.
     const LONG_STALL: Nanos = Nanos::from_millis(250);
 
     pub(super) fn new(plan: &Plan, can_advance_date: bool) -> Wait {
@@ -130,7 +131,7 @@ impl Wait {
         self.continue_with(stage);
     }
 
-    /// Begins a stage that shares its deadline with the previous stage.
+    /// Begins to wait for the next recovery check, which shares its deadline with the previous check.
     pub(super) fn continue_with(&mut self, stage: Stage) {
         self.stage = stage;
         if let Date::Advanced(time) = self.date {
@@ -145,8 +146,8 @@ impl Wait {
         self.stalled = if is_long { elapsed } else { elapsed.min(self.stalled + stall.total) };
     }
 
-    /// Whether the stage keeps waiting past `usual`. Draining queues does so even after a stated deadline, to tell
-    /// late work from lost work.
+    /// Whether the current recovery check keeps waiting after the recovery time. The draining of queues does so even if
+    /// the workload states a deadline, to distinguish late work from lost work.
     fn has_overtime(&self) -> bool {
         self.overtime > Nanos::ZERO && (!self.is_stated || self.stage == Stage::Drain)
     }
@@ -173,7 +174,7 @@ impl Wait {
         }
     }
 
-    /// The latest time at which the current recovery stage can end.
+    /// The latest time at which the wait for the current recovery check can end.
     #[inline]
     pub(super) fn end(&self) -> Nanos {
         // The attempt that begins at the limit must be able to finish before the date is advanced.
@@ -186,8 +187,8 @@ impl Wait {
             .then(|| Overdue { stage: self.stage, waited: now - self.since })
     }
 
-    /// When to try again after an attempt that began at `began` and has failed. One attempt begins at the end of the
-    /// usual time, and the last at the limit.
+    /// When to try again after an attempt that began at `began` and has failed. One attempt begins exactly when the
+    /// recovery time ends, and the last attempt when the extra wait ends.
     fn retry(&self, pace: Pace, began: Nanos, now: Nanos) -> Option<Nanos> {
         let limit = [self.usual, self.limit()].into_iter().find(|limit| began < *limit)?;
         Some((now + pace.pause(now.saturating_sub(self.since))).min(limit).max(now))
@@ -195,7 +196,7 @@ impl Wait {
 }
 
 impl Driver<'_> {
-    /// The recovery stage that the run is waiting for, if that stage has exceeded the time that `recovery` allows.
+    /// What the run is waiting for, such as the final reads, if that has exceeded the time that `recovery` allows.
     pub fn overdue(&self, now: Nanos) -> Option<Overdue> {
         self.wait.overdue(now).filter(|overdue| self.wait.noted == Some(overdue.stage))
     }
@@ -211,7 +212,6 @@ impl Driver<'_> {
         self.wait.overtime = Nanos::ZERO;
     }
 
-    /// The end of the time that the workload allows for a stage which begins now.
     pub(super) fn usual_end(&self) -> Nanos {
         self.now + self.plan.oracle.settle + self.plan.time_to_recover()
     }
@@ -257,7 +257,7 @@ impl Driver<'_> {
         self.advance_date().then_some(self.now)
     }
 
-    /// Records the samples of a stage, unless the stage is still pending after the date was advanced. Errors
+    /// Records the results of a recovery check, unless the check still fails after the nodes' date was advanced. Errors
     /// about expired sessions would then hide the original error.
     pub(super) fn record_samples(&mut self, samples: Samples) {
         if matches!(self.wait.date, Date::Advanced(_)) {
@@ -269,7 +269,7 @@ impl Driver<'_> {
         self.record(samples);
     }
 
-    /// Advances the nodes' date and begins the second wait, if the stage may do so. Returns whether it did.
+    /// Advances the nodes' date so that leases expire, and waits again, if that is allowed. Returns whether it did.
     pub(super) fn advance_date(&mut self) -> bool {
         let advances = self.wait.date == Date::MayAdvance && self.wait.has_overtime();
         if advances {
@@ -282,7 +282,7 @@ impl Driver<'_> {
         advances
     }
 
-    /// Marks the current stage as passed, and records whether it needed an extended deadline or a jump of the date.
+    /// Records whether the recovery check that has just passed needed an extended deadline or a jump of the date.
     pub(super) fn pass_stage(&mut self) {
         let Wait { usual, stalled, is_stated, date, .. } = self.wait;
         if is_stated && self.now > usual && stalled > Nanos::ZERO && self.wait.stage != Stage::Drain

@@ -1,13 +1,12 @@
 //! When the messages that faults have delayed arrive.
 //!
-//! A message keeps its delay when its fault ends. In an exact run only the kernel knows which messages are in flight, so
-//! every backend uses an upper bound that follows from the parameters of the faults.
+//! A message keeps its delay when its fault ends. In a deterministic run only the kernel knows which messages are in
+//! flight, so every backend uses an upper bound that follows from the parameters of the faults.
 
 use super::Nemesis;
 use chaos_network::Delay;
 use chaos_node::Nanos;
 
-/// A fault that was injected and has ended.
 struct Period {
     from: Nanos,
     to: Nanos,
@@ -15,10 +14,10 @@ struct Period {
 }
 
 impl Nemesis {
-    /// The time by which all messages that ended faults have delayed have arrived.
+    /// An upper bound on when the last message arrives that was delayed by a fault which has ended.
     pub fn last_arrival(&self) -> Nanos {
         let periods = self.records.values().filter_map(|record| {
-            // A turn of the tour has a record, but no planned fault.
+            // The partitions that leave one bare majority after another at the end have records, but no planned fault.
             let delay = self.faults.get(record.index)?.fault.longest_delay()?;
             Some(Period { from: record.applied?, to: record.ended?, delay })
         });
@@ -26,7 +25,7 @@ impl Nemesis {
     }
 }
 
-/// The delays of overlapping faults add up. A link keeps its order, so a hold begins behind the messages of earlier faults.
+/// Delays of overlapping faults add up. Links are FIFO, so a reordering delay starts behind earlier delayed messages.
 fn last_arrival(mut periods: Vec<Period>) -> Nanos {
     periods.sort_by_key(|period| period.to);
     let (mut in_order, mut last) = (Nanos::ZERO, Nanos::ZERO);

@@ -14,7 +14,7 @@ use chaos_plan::faults::{NodeSpec, Order, View};
 use chaos_plan::plan::{LastPart, Plan, Silence};
 use std::collections::VecDeque;
 
-/// The state of the drill: its remaining victims, or the remaining majorities of a tour.
+/// The state of the final test with nodes down: the nodes left to take down, or the majorities left to isolate.
 #[derive(Debug)]
 pub(super) struct Drill {
     victims: VecDeque<NodeSpec>,
@@ -23,7 +23,7 @@ pub(super) struct Drill {
     others: Vec<NodeId>,
     rng: Rng,
     silence: Option<Silence>,
-    /// The nodes that a silent drill has paused or isolated so far.
+    /// The nodes that this test has paused or isolated so far, instead of killing them.
     silenced: Vec<NodeId>,
 }
 
@@ -61,7 +61,7 @@ impl Drill {
         self.victims = victims.iter().copied().collect();
     }
 
-    /// Chooses the next victim. It is a follower, unless the plan asks for the leader or names a node.
+    /// Chooses the next node to take down. It is a follower, unless the plan asks for the leader or names a node.
     fn next(&mut self, leader: Option<NodeId>) -> Option<NodeId> {
         let rule = self.victims.pop_front()?;
         // The plan may name a replica that no client talks to, which is not in `alive`.
@@ -82,23 +82,23 @@ impl Drill {
 }
 
 impl Nemesis {
-    /// Whether the drill has a victim left, or the tour a majority.
+    /// Whether the final test with nodes down has a step left: a node to take down, or a bare majority to try.
     pub fn has_drill(&self) -> bool {
         !(self.drill.victims.is_empty() && self.drill.tour.is_empty())
     }
 
-    /// The nodes that a silent drill has paused or isolated. A request to them would only time out.
+    /// The nodes that the final test with nodes down has paused or isolated. A request to them would only time out.
     pub fn silenced(&self) -> Vec<NodeId> {
         self.drill.silenced.clone()
     }
 
-    /// The nodes that the drill has killed or silenced.
+    /// The nodes that the final test with nodes down has killed, paused or isolated.
     pub fn drill_victims(&self) -> Vec<NodeId> {
         let (Drill { alive, others, .. }, nodes) = (&self.drill, self.nodes.iter().copied());
         nodes.filter(|node| !alive.contains(node) && !others.contains(node)).collect()
     }
 
-    /// Heals the victims of a silent drill. Killed victims of an ordinary drill stay down.
+    /// Ends the final test with nodes down: paused or isolated nodes return, and killed nodes stay down.
     pub fn end_drill(&mut self, now: Nanos) -> Vec<Order> {
         if std::mem::take(&mut self.drill.silenced).is_empty() {
             Vec::new()
@@ -107,8 +107,8 @@ impl Nemesis {
         }
     }
 
-    /// Takes the next step once the cluster serves again: kills or silences the next victim, or moves the
-    /// tour to its next majority. Returns no orders if the drill is over.
+    /// Takes the next step of the final test with nodes down, once the cluster serves again: kills, pauses or isolates
+    /// another node, or cuts off all but the next bare majority. Returns no orders if the test is over.
     pub fn drill(&mut self, now: Nanos, view: &View) -> Vec<Order> {
         if self.is_cancelled {
             return Vec::new();

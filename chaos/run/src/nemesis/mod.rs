@@ -66,7 +66,7 @@ pub struct Nemesis {
     waiting: Vec<(usize, String)>,
     /// For each fault that an event triggered, the node that reported the event.
     reporters: BTreeMap<usize, NodeId>,
-    /// The names of all events seen so far. None if no fault needs to pick a random one.
+    /// The names of all events that nodes have reported. None if no fault waits for a randomly chosen event.
     events: Option<Vec<String>>,
     /// For each [`LogStep`], whether its observations can be skipped. This is an optimization, so false is always safe.
     ignored: [bool; 3],
@@ -74,9 +74,8 @@ pub struct Nemesis {
     open_ended: BTreeMap<usize, Nanos>,
     /// The faults that are due to end, but whose shutdown or command the backend has not finished.
     overdue: BTreeSet<usize>,
-    /// Whether all faults that have not begun are dropped.
     is_cancelled: bool,
-    /// Faults are skipped before this time.
+    /// Faults are skipped before this time, because a program under test has asked for a period without faults.
     quiet_until: Nanos,
     records: BTreeMap<usize, FaultRecord>,
     done: Done,
@@ -153,7 +152,7 @@ impl Nemesis {
         }
     }
 
-    /// Adds the faults of a part of the plan.
+    /// Adds further faults and their durations, for a plan that arrives in parts during the run.
     pub fn extend(&mut self, part: &Part) {
         for planned in &part.faults {
             self.schedule(Step { at: planned.at, edge: Edge::Due, fault: self.faults.len() });
@@ -168,7 +167,7 @@ impl Nemesis {
         part.ending.iter().for_each(|ending| self.drill.extend(ending));
     }
 
-    /// Drops the faults that have not begun, and the rest of the drill. Those under way end as planned.
+    /// Drops the faults that have not begun, including the kills after recovery. Active faults end as planned.
     pub fn cancel(&mut self) {
         self.is_cancelled = true;
     }
@@ -213,7 +212,7 @@ impl Nemesis {
         orders
     }
 
-    /// Whether [`Nemesis::saw`] is known to do nothing about an observation of this step.
+    /// Whether [`Nemesis::saw`] is known to ignore this kind of report about an entry of a replicated log.
     #[inline]
     pub(crate) fn ignores(&self, step: LogStep) -> bool {
         self.ignored[step as usize]
@@ -261,7 +260,7 @@ impl Nemesis {
         !ready.is_empty()
     }
 
-    /// Injects a fault now that a thread is suspended at the I/O point that its [`Order::Arm`] named.
+    /// Injects a fault, because a thread is suspended just before the write or send that its [`Order::Arm`] named.
     pub fn held(&mut self, fault: usize, now: Nanos, view: &View) -> Vec<Order> {
         let mut orders = Vec::new();
         if !self.is_cancelled && self.records.get(&fault).is_some_and(|it| it.ended.is_none()) {
@@ -329,7 +328,6 @@ impl Nemesis {
         self.records.values().cloned().collect()
     }
 
-    /// The name of the event that a fault waits for, if it waits for one.
     fn awaited(&self, fault: usize) -> Option<String> {
         let planned = &self.faults[fault];
         match &planned.when {

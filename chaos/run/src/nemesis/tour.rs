@@ -1,4 +1,4 @@
-//! The tour: one bare majority after the other must serve, while all other nodes are cut off.
+//! The tour, a final test: one bare majority after the other must serve, while all other nodes are cut off.
 //!
 //! Two majorities that follow each other share one node. Only that node has the last write, so it must lead
 //! or teach the others, and they must vote and catch up. No node is killed, because a restart would heal
@@ -10,7 +10,7 @@ use chaos_plan::faults::{Link, Order, names, partition};
 use chaos_property::FaultRecord;
 
 impl Nemesis {
-    /// Ends the last turn and begins that of a majority.
+    /// Heals the previous partition, and cuts off all nodes outside `majority`.
     pub(super) fn turn(&mut self, mut majority: Vec<NodeId>, now: Nanos) -> Vec<Order> {
         let mut orders = Vec::new();
         let mut fault = self.faults.len();

@@ -20,7 +20,7 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-/// The paths of the host's files that an exact run opened.
+/// The paths of the host's files that a deterministic run (`--exact`) opened.
 pub type OpenedFiles = BTreeSet<PathBuf>;
 
 /// A backend that executes plans: the simulator, real processes in real time, or deterministic mode.
@@ -61,7 +61,7 @@ pub trait World: Sync {
         None
     }
 
-    /// Like `boot_work`, but reports its progress to `show`.
+    /// Like `boot_work`, which boots a cluster for later runs to share, but reports its progress to `show`.
     #[doc(hidden)]
     fn boot_shown(
         &self,
@@ -75,7 +75,7 @@ pub trait World: Sync {
     /// Executes the plans of a batch, several at once, and returns when all have ended.
     fn execute(&self, batch: &dyn Batch);
 
-    /// Completes an execution for saving. The simulator adds the messages between nodes.
+    /// Adds to an execution what is needed only if it is saved. The simulator adds the messages between nodes.
     fn record(&self, plan: &Plan, execution: Recorded) -> Recorded;
 
     /// Like `record`, but abandons slow work once `stop` returns true.
@@ -111,17 +111,18 @@ pub trait Batch: Sync {
     /// The next plan, and a number that identifies it. After `None` a backend asks again whenever an execution ends.
     fn next(&self) -> Option<(usize, Plan)>;
 
-    /// Whether this execution is a run of a campaign, and not a trial such as a control or a shrinking attempt.
+    /// Whether this execution is a run of a campaign, and not an extra execution that examines or shrinks a failure.
     fn is_run(&self, _number: usize) -> bool {
         false
     }
 
-    /// Whether other plans are known to share this plan's boot, so that a snapshot of the boot is worth taking at once.
+    /// Whether other plans are known to boot the same cluster, so that a snapshot of the boot pays off at once.
     fn shares_boot(&self, _number: usize, _plan: &Plan) -> bool {
         false
     }
 
-    /// Whether this execution will be saved even if it is valid. [`Batch::ended_with_files`] then avoids executing it again.
+    /// Whether this execution will be saved even if it is valid. [`Batch::ended_with_files`] then gets the files that
+    /// it opened, which saves a second execution to find them.
     fn wants_files(&self, _number: usize, _plan: &Plan, _execution: &Recorded) -> bool {
         false
     }
@@ -135,16 +136,16 @@ pub trait Batch: Sync {
         true
     }
 
-    /// Reports that an exact run has reached this time of its plan.
+    /// Reports that a deterministic run has reached this time of its plan.
     fn reached(&self, _number: usize, _plan: &Plan, _time: Nanos) {}
 
-    /// Reports what an exact run is doing, and the virtual time since its guest booted.
+    /// Reports what a deterministic run is doing, and the virtual time since its guest kernel booted.
     fn is_at(&self, _number: usize, _plan: &Plan, _status: RunStatus, _time: Nanos) {}
 
     /// Receives a finished execution, unless it was cancelled. This may block: other executions continue meanwhile.
     fn ended(&self, number: usize, plan: Plan, execution: Recorded);
 
-    /// Replaces [`Batch::ended`] if the world knows which files the execution opened.
+    /// Replaces [`Batch::ended`] if the backend knows which of the host's files the execution opened.
     fn ended_with_files(
         &self,
         number: usize,

@@ -1,20 +1,19 @@
-//! The cluster as a script sees it.
+//! The state of the cluster as a script knows it, from the nodes' reports and the injected faults.
 
 use chaos_node::{NodeId, Observation, Role};
 use chaos_plan::faults::{Link, Order};
 use chaos_plan::plan::script::Act;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A node as far as its observations show it.
 #[derive(Clone, Debug)]
 struct Seen {
     up: bool,
     role: Option<Role>,
     term: u64,
     applied: u64,
-    /// The last entry of its snapshot.
+    /// The index of the last log entry that the node's snapshot covers.
     first: u64,
-    /// The last entry of its log.
+    /// The index of the last entry in the node's log.
     last: u64,
 }
 
@@ -60,7 +59,7 @@ impl Cluster {
         if let Observation::Role { role: Role::Leader, term } = observation {
             self.elections += u64::from(seen.role != Some(Role::Leader) || *term > seen.term);
         }
-        // The rest is the state of a process that has died.
+        // The node was killed after it sent this report, so the report says nothing about its current state.
         if !is_current {
             return;
         }
@@ -91,7 +90,7 @@ impl Cluster {
         }
     }
 
-    /// Why this step could not have failed, if no node has ever reported what it checks.
+    /// Why this step passed vacuously, if no node has ever reported what the step checks.
     pub(super) fn missing_evidence(&self, act: &Act) -> Option<&'static str> {
         match act {
             Act::NoCommit { .. } | Act::Agree { .. } | Act::Log { .. }
@@ -111,7 +110,7 @@ impl Cluster {
 
     pub(super) fn set_up(&mut self, node: NodeId, up: bool) {
         if let Some(seen) = self.seen.get_mut(&node) {
-            // A node that starts reports its log anew.
+            // Forget the node's role and log, which it reports again when it starts.
             *seen = Seen { up, term: seen.term, ..Seen::NEW };
         }
     }
@@ -151,12 +150,10 @@ impl Cluster {
         self.committed
     }
 
-    /// The highest term of any node so far.
     pub(super) fn term(&self) -> u64 {
         self.term
     }
 
-    /// How many nodes are up.
     pub(super) fn up(&self) -> usize {
         self.seen.values().filter(|seen| seen.up).count()
     }
@@ -216,7 +213,7 @@ impl Cluster {
         self.seen.iter().filter_map(length).max()
     }
 
-    /// The role and term of each node, for failures.
+    /// The role and term of each node, for the message of a failed step.
     pub(super) fn describe(&self) -> String {
         let node = |(node, seen): (&NodeId, &Seen)| {
             let role = match seen.role {
@@ -235,7 +232,7 @@ impl Cluster {
     }
 }
 
-/// The index that it shows to be committed, or 0.
+/// The log index that the observation shows to be committed, or 0.
 pub(super) fn committed(observation: &Observation) -> u64 {
     match observation {
         Observation::Committed { index, .. } | Observation::Applied { index, .. } => *index,
@@ -243,7 +240,6 @@ pub(super) fn committed(observation: &Observation) -> u64 {
     }
 }
 
-/// The term of a new role, or 0.
 pub(super) fn term(observation: &Observation) -> u64 {
     if let Observation::Role { term, .. } = observation { *term } else { 0 }
 }

@@ -1,4 +1,4 @@
-//! The commands that a user's steps inject. Each must run and exit with 0, so a command can be an assertion.
+//! Shell commands that a user's script runs as faults. Each must exit with 0, so a command can be an assertion.
 //!
 //! The script does not wait for a command, so one may fail during a later step, or after the last.
 
@@ -11,9 +11,9 @@ use std::collections::BTreeMap;
 
 #[derive(Debug, Default)]
 pub(super) struct Commands {
-    /// By the index of its fault.
+    /// The commands that have started, by the index of the fault that runs each.
     started: BTreeMap<usize, StartedCommand>,
-    /// Says which step could not start its command.
+    /// A message about the first step that could not start its command.
     pub(super) skipped: Option<String>,
 }
 
@@ -26,7 +26,7 @@ struct StartedCommand {
 }
 
 impl Script {
-    /// Remembers the commands among the faults of the current step, which begin at the index `first`.
+    /// Remembers which commands the current step has started. The step's faults have the indices from `first` on.
     pub(super) fn expect_commands(&mut self, first: usize, nemesis: &Nemesis) {
         if self.is_generated {
             return;
@@ -44,7 +44,7 @@ impl Script {
         }
     }
 
-    /// Ends the script with this failure, unless it has failed already.
+    /// Fails the script because the command of this fault has failed, unless the script has failed already.
     pub fn command_failed(&mut self, fault: usize, how: &str, now: Nanos) {
         if let Some(StartedCommand { step, line, label, time }) =
             self.commands.started.remove(&fault)

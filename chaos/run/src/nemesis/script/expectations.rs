@@ -1,4 +1,4 @@
-//! Checks what steps expect and await.
+//! Evaluates the steps of a script that expect or await something, and describes their failures.
 
 use super::{Progress, Script, Start};
 use chaos_network::Sent;
@@ -122,7 +122,7 @@ impl Script {
         }
     }
 
-    /// The expectation of a failed step, and the observation instead.
+    /// Describes a failed step: what it expected, and what was observed instead.
     pub(super) fn explain(&self, act: &Act, start: &Start) -> (String, String) {
         let cluster = &self.cluster;
         let sent = |most: &u64, what: &str, found: Option<u64>| {

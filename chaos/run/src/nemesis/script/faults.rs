@@ -1,4 +1,4 @@
-//! The steps that inject and end faults. All times are those of the nemesis.
+//! The steps of a script that inject and end faults. All times count from the start of the script.
 
 use super::{Nemesis, Script};
 use chaos_node::{Nanos, NodeId, Rng};
@@ -19,7 +19,7 @@ pub(super) struct Held {
 }
 
 impl Script {
-    /// Does to the cluster what a step says.
+    /// Injects or ends the faults that a step names, and returns the orders for the backend.
     pub(super) fn perform(
         &mut self,
         act: &Act,
@@ -100,7 +100,7 @@ impl Script {
                 let (at, when) = self.points.take_reached().unwrap_or((now, Moment::Anytime));
                 for mut fault in faults {
                     if let Fault::Command(command) = &mut fault {
-                        // An earlier step's command lasts until a step ends it, and must not suppress this one.
+                        // An earlier step's command stays active until a step ends it, and must not block this command.
                         command.overlaps |= !self.is_generated;
                     }
                     let (index, when) = (nemesis.faults.len(), when.clone());
@@ -114,7 +114,7 @@ impl Script {
         orders
     }
 
-    /// Remembers the faults of a step, from the index `first` on.
+    /// Remembers the faults that a step has injected (those from index `first` on), so that later steps can end them.
     fn hold(&mut self, act: &Act, first: usize, nemesis: &Nemesis) {
         for (&index, record) in nemesis.records.range(first..) {
             let fault = &nemesis.faults[index].fault;
@@ -146,7 +146,7 @@ impl Script {
 }
 
 impl Nemesis {
-    /// Injects a fault whose step has decided what it does, whatever the roles allow.
+    /// Injects a fault whose exact effect the script has chosen, even at nodes whose role excludes that kind of fault.
     fn force(
         &mut self,
         fault: Fault,

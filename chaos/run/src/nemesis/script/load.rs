@@ -1,4 +1,4 @@
-//! The load of a script: a queue of operations, of which the next idle client takes the first.
+//! The client load of a script: a queue of operations, each of which goes to the next idle client.
 //!
 //! No operation has a fixed time, so a slow or absent system builds up no backlog.
 
@@ -8,16 +8,16 @@ use chaos_plan::plan::{Plan, PlannedOperation};
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
 
-/// Retries pause for this fraction of the time since the load began.
+/// A retry pauses for the time since the current operations were queued, divided by this number.
 const BACKOFF: u64 = 8;
 
-/// A refusal may take no time, so a `send` pauses at least this long.
+/// The minimum pause before a `send` step retries. A refusal may take no time, so retries could otherwise spin.
 const LEAST_PAUSE: Nanos = Nanos::from_millis(30);
 
 /// How an operation of a client has ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Ending {
-    /// It has succeeded, or is a write that may have.
+    /// The operation has succeeded, or is a write whose outcome is unknown.
     Executed,
     FailedRead,
     FailedWrite,
@@ -27,7 +27,7 @@ pub enum Ending {
 #[derive(Clone, Copy, Debug)]
 pub struct Response {
     pub began: Nanos,
-    /// None if the client has chosen one itself.
+    /// The node that served the operation. None if the client program chose the node itself.
     pub node: Option<NodeId>,
     pub has_written: bool,
 }
@@ -36,23 +36,21 @@ pub struct Response {
 pub(super) struct Load {
     serving: u16,
     queue: VecDeque<PlannedOperation>,
-    /// The nodes that its operations go to first. Never empty while there are any.
+    /// The nodes to which queued operations are sent first. Never empty while operations are queued.
     nodes: Vec<NodeId>,
     retry: bool,
     /// Until when an operation that has failed goes to the same nodes again.
     repeat_until: Nanos,
     allows_patience: bool,
-    /// Whether the last of its operations to end has failed.
+    /// Whether the operation that ended last has failed.
     pub(super) has_failed: bool,
-    /// The nodes that they never go to.
+    /// The nodes to which the queued operations are never sent, even as retries.
     avoid: Vec<NodeId>,
     began: Nanos,
-    /// When the last operation was started.
     started: Nanos,
     idle: VecDeque<usize>,
-    /// The node of each of its clients, if they are sticky.
+    /// The only node that each client talks to, if clients are sticky.
     homes: BTreeMap<usize, NodeId>,
-    /// The operations of this load that are under way, by client.
     pending: BTreeMap<usize, PlannedOperation>,
     last_writer: Option<NodeId>,
 }
@@ -86,7 +84,7 @@ impl Load {
         self.repeat_until = Nanos::ZERO;
     }
 
-    /// Replaces the load by one operation, which goes to no other nodes than these.
+    /// Replaces the queued operations by a single operation, which is sent only to `nodes`.
     pub(super) fn send(
         &mut self,
         mut operation: PlannedOperation,
@@ -103,7 +101,7 @@ impl Load {
         self.queue.is_empty()
     }
 
-    /// A request to a silent node would keep its client busy, and cost it the connection.
+    /// Restricts requests to `nodes`. An unresponsive node would block a client and cost it its connection.
     pub(super) fn avoid_others(&mut self) {
         self.avoid = (1..=self.serving).map(NodeId).filter(|it| !self.nodes.contains(it)).collect();
     }
@@ -112,7 +110,6 @@ impl Load {
         self.queue.is_empty() && self.pending.is_empty()
     }
 
-    /// The node that acknowledged the last write.
     pub(super) fn last_writer(&self) -> Option<NodeId> {
         self.last_writer
     }
@@ -129,7 +126,7 @@ impl Load {
         self.has_failed = ending != Ending::Executed;
         let again = PlannedOperation { at: self.pause(now), first: None, ..operation };
         if ending == Ending::FailedRead && self.retry {
-            // The chosen nodes may refuse all reads, as followers do.
+            // Retry at any node, because the chosen nodes may refuse all reads, as followers do.
             self.nodes = (1..=self.serving).map(NodeId).collect();
             self.queue.push_back(again);
         } else if ending != Ending::Executed && now < self.repeat_until {
@@ -143,7 +140,7 @@ impl Load {
         }
     }
 
-    /// Starts the operations that are due. Returns when the next one is, unless it waits for a client.
+    /// Starts the operations that are due. Returns when the next one is due, unless it must wait for an idle client.
     pub(super) fn dispatch(&mut self, now: Nanos, wishes: &mut Vec<Wish>) -> Option<Nanos> {
         loop {
             let due = self.started + self.queue.front()?.at;
@@ -164,7 +161,7 @@ impl Load {
         }
     }
 
-    /// An idle client for the next operation. A sticky one must be at a node of the load, if any is.
+    /// Takes an idle client for the next operation. If some sticky clients are tied to `nodes`, only they qualify.
     fn take_client(&mut self) -> Option<usize> {
         if !self.homes.values().any(|home| self.nodes.contains(home)) {
             return self.idle.pop_front();
@@ -181,7 +178,7 @@ impl Load {
         (now - self.began) / BACKOFF
     }
 
-    /// None leaves the choice to the client's session.
+    /// The node to which an operation is sent first. None leaves the choice to the client's session.
     fn route(&self, wanted: Option<NodeId>) -> Option<NodeId> {
         if wanted.is_none() && self.nodes.len() == usize::from(self.serving) {
             return None;

@@ -1,13 +1,12 @@
 //! The interpreter of scripts.
 //!
-//! It is pure, like the nemesis. A world reports what nodes observe ([`Script::observed`]), which of
-//! them stopped by themselves ([`Script::stopped`]) and which submitted operations are over
-//! ([`Script::completed`]). After each report, and at the time of [`Script::next`], it calls
-//! [`Script::act`] and carries out the returned [`Wish`]es. The script is over after its last step, or
-//! after the first step that fails. Its faults are injected, ended and recorded by the [`Nemesis`].
+//! Like the nemesis, the interpreter does no I/O. A backend reports what nodes observe ([`Script::observed`]), which
+//! nodes crashed ([`Script::stopped`]) and which submitted operations are over ([`Script::completed`]). After each
+//! report, and at the time of [`Script::next`], it calls [`Script::act`] and executes the returned requests, the
+//! [`Wish`]es. The script ends after its last step, or when a step fails. The [`Nemesis`] injects and ends its faults.
 //!
-//! A real node's report arrives some time after its event. A step counts the events between its start and its deadline,
-//! whenever they arrive.
+//! A real node's report arrives some time after its event. A step counts the events that happened between its start and
+//! its deadline, regardless of when their reports arrive.
 
 mod cluster;
 mod commands;
@@ -35,13 +34,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::rc::Rc;
 
-/// The least time between two checks whether a node listens. It grows to a tenth of the wait.
+/// The minimum time between two checks whether a node listens on its port. It grows to a tenth of the time waited.
 const POLL: Nanos = Nanos::from_millis(10);
 
-/// Returns the next steps of a plan that is [split](Plan::split), or none at its end.
+/// Returns the next steps of a plan that is [delivered in parts](Plan::split), or no steps at the plan's end.
 pub type MoreSteps<'a> = &'a mut dyn FnMut() -> Vec<ScriptStep>;
 
-/// What a world must do for a script.
+/// A request from the script to the backend that executes the run.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Wish {
     Order(Order),
@@ -55,51 +54,48 @@ pub enum Wish {
         pause: Nanos,
         avoid: Vec<NodeId>,
     },
-    /// Let a new client begin this operation, and pass its number to [`Script::completed`].
+    /// Let a new client begin this operation, and pass `number` to [`Script::completed`] when the operation ends.
     Submit {
         number: usize,
         operation: PlannedOperation,
     },
 }
 
-/// A script that is being played.
+/// The state of a running script: a sequence of steps that inject faults, send operations and check expectations.
 #[derive(Debug)]
 pub struct Script {
     nodes: Vec<NodeId>,
     steps: Vec<ScriptStep>,
-    /// Whether further steps may follow these.
+    /// Whether more steps may be appended to `steps`, because the plan arrives in parts.
     is_open: bool,
-    /// The index of the current step.
     place: usize,
     /// `None` if the current step has not begun.
     start: Option<Start>,
-    /// When the script must be over.
     limit: Nanos,
     duration: Nanos,
     next: Nanos,
     end: Option<ScriptEnd>,
     cluster: Cluster,
-    /// What happened after the deadline of the current step, which must not see it.
+    /// Reports of events after the current step's deadline. They are applied only once that step is over.
     after_deadline: Vec<(NodeId, Observation, bool)>,
     /// The names that steps gave to nodes.
     names: BTreeMap<String, Vec<NodeId>>,
     rng: Rng,
     submitted: usize,
-    /// The operations of the last `submit`.
+    /// The numbers of the operations that the last `submit` step sent.
     batch: Range<usize>,
     acknowledged: BTreeSet<usize>,
-    /// The nodes that have ever responded.
     responsive: BTreeSet<NodeId>,
-    /// The messages and bytes that nodes have sent, if the world counts them.
+    /// The messages and bytes that nodes have sent, if the backend counts them.
     sent: Option<Sent>,
-    /// The same at the last `count`.
+    /// The value of `sent` at the last `count` step.
     counted: Option<Sent>,
-    /// Its faults that have not ended, by their index in the nemesis.
+    /// The script's faults that no step has ended, by their index in the nemesis.
     held: BTreeMap<usize, Held>,
     commands: Commands,
-    /// Whether a fault whose time is over still waits for the world.
+    /// Whether a fault that is due to end still waits for the backend to finish a shutdown or a command.
     is_healing: bool,
-    /// When it began. The times of the nemesis count from then.
+    /// When the script began. The times of the nemesis count from then.
     origin: Nanos,
     is_generated: bool,
     is_derived_loop: bool,
@@ -112,30 +108,28 @@ pub struct Script {
 /// The state of the cluster when a step began, and what its nodes have done since.
 #[derive(Clone, Debug)]
 struct Start {
-    /// With its times scaled.
+    /// The step's action. Times that are relative to the measured failover time are already converted.
     act: Rc<Act>,
     time: Nanos,
     committed: u64,
     term: u64,
     elections: u64,
-    /// The nodes that the step refers to.
     nodes: Vec<NodeId>,
-    /// Those that began during the step, and succeeded.
+    /// The successful operations at the step's nodes that began during the step. `writes` counts those that wrote.
     operations: u32,
     writes: u32,
     listening: BTreeSet<NodeId>,
     responding: BTreeSet<NodeId>,
-    /// When to check again who listens.
+    /// When to check again which nodes listen on their ports.
     poll: Nanos,
 }
 
-/// The state of a step.
 enum Progress {
     Done,
-    /// Look again at this time, or when something happens before.
+    /// Evaluate the step again at this time, or earlier if an event occurs.
     Waiting(Nanos),
     Failed,
-    /// The world does not show what the step asks for.
+    /// The step cannot be decided, for this reason, such as that nodes do not report what it checks.
     Unseen(&'static str),
 }
 
@@ -176,19 +170,20 @@ impl Script {
         })
     }
 
-    /// For a backend whose orders take time. A step that counts events then begins only with the [`Script::act`] after
-    /// the orders of earlier steps, so it does not count what a victim did before its signal.
+    /// For a backend that needs time to inject faults. A step that counts events then begins only at the next
+    /// [`Script::act`] after earlier steps' faults, so it does not count what a node did just before it was killed.
     pub fn await_orders(&mut self) {
         self.awaits_orders = true;
     }
 
-    /// The cluster serves. The first step begins with the next [`Script::act`].
+    /// Starts the script's clock once the cluster serves. The first step begins with the next [`Script::act`].
     pub fn begin(&mut self, now: Nanos) {
         self.limit += now;
         (self.origin, self.next) = (now, now);
     }
 
-    /// Without a `time`, it counts for the current step. `is_current` is false if the node was killed since.
+    /// Handles a node's report. Without a `time`, the report counts for the current step. `is_current` is false if the
+    /// node has been killed since.
     pub fn observed(
         &mut self,
         node: NodeId,
@@ -221,7 +216,7 @@ impl Script {
         now >= self.limit || !self.start.as_ref().is_some_and(waits)
     }
 
-    /// A node stopped by itself. Nothing restarts it, so generated steps would wait for it in vain.
+    /// Reports a crashed node. Nothing restarts it, so a generated script ends instead of waiting for it in vain.
     pub fn stopped(&mut self, node: NodeId) {
         self.cluster.set_up(node, false);
         if self.is_generated {
@@ -229,7 +224,7 @@ impl Script {
         }
     }
 
-    /// The nemesis has given these orders by itself, because a fault has ended.
+    /// Reports orders, such as a restart, that the nemesis gave outside any step because a fault's time was up.
     pub fn ordered(&mut self, orders: &[Order]) {
         self.cluster.ordered(orders);
     }
@@ -260,34 +255,34 @@ impl Script {
         }
     }
 
-    /// A client is done with a [`Wish::Assign`], and all that followed from it.
+    /// Reports that a client has finished the operation of a [`Wish::Assign`], and its follow-ups such as `ack`.
     pub fn released(&mut self, client: usize, ending: Ending, now: Nanos) {
         self.load.release(client, ending, now);
     }
 
-    /// A submitted operation is over. `ok` if it was acknowledged.
+    /// Reports that an operation of a `submit` step has ended. `ok` is whether it was acknowledged.
     pub fn completed(&mut self, number: usize, ok: bool) {
         if ok {
             self.acknowledged.insert(number);
         }
     }
 
-    /// Whether idle clients of the plan may get further operations from it.
+    /// Whether the script may give further operations to idle clients of the plan.
     pub fn assigns_operations(&self) -> bool {
         self.is_generated || self.has_sends
     }
 
-    /// When it must act next, if nothing happens before.
+    /// When the backend must next call `act`, if no event occurs before.
     pub fn next(&self) -> Nanos {
         self.next
     }
 
-    /// Its result, once it is over.
+    /// The script's result, once the script is over.
     pub fn end(&self) -> Option<&ScriptEnd> {
         self.end.as_ref()
     }
 
-    /// Takes as many steps as it can. `sent` is what nodes have sent so far, if the world counts it.
+    /// Executes as many steps as possible. `sent` counts the nodes' messages so far, if the backend knows them.
     pub fn act(
         &mut self,
         now: Nanos,
@@ -348,7 +343,6 @@ impl Script {
         wishes
     }
 
-    /// The result after the last step has passed.
     fn conclude(&mut self) -> ScriptEnd {
         self.observe_deferred();
         let missing = self.steps.iter().find_map(|step| self.cluster.missing_evidence(&step.act));
@@ -358,14 +352,14 @@ impl Script {
         }
     }
 
-    /// Applies the events that came after the deadline of the last step.
+    /// Applies the reports that were held back because their events came after the previous step's deadline.
     fn observe_deferred(&mut self) {
         for (node, observation, is_current) in std::mem::take(&mut self.after_deadline) {
             self.cluster.observed(node, &observation, is_current);
         }
     }
 
-    /// Checks who listens, if the step awaits that. Returns when to do so again.
+    /// If the step waits for nodes to listen on their ports, asks the backend to check. Returns when to ask again.
     fn poll(
         &self,
         act: &Act,
@@ -389,7 +383,6 @@ impl Script {
         self.end = Some(ScriptEnd::Failed(failure));
     }
 
-    /// Begins a step: resolves its nodes and does what it says.
     fn enter(
         &mut self,
         shared: &Rc<Act>,
@@ -425,7 +418,7 @@ impl Script {
         }
         match act {
             Act::Submit { operations, to } => {
-                // Without a matching node the clients ask any node.
+                // If no node matches `to`, the clients may ask any node.
                 let only = to.as_ref().and(nodes.first().copied());
                 self.submit(operations, only, wishes);
             }
@@ -460,8 +453,8 @@ impl Script {
         start
     }
 
-    /// Whether it ends at a `send` that no node serves. A derived script goes on, because a fix may refuse it during
-    /// a fault. But a loop must leave an outage without faults to the check of the recovery.
+    /// Whether the script ends at a `send` that no node serves. A generated script continues, since a fixed system may
+    /// refuse requests during a fault. But a generated loop ends if no fault is active, as that is an outage.
     fn requires_service(&self) -> bool {
         !self.is_generated || (self.is_derived_loop && self.held.is_empty())
     }
@@ -473,7 +466,7 @@ impl Script {
         }
     }
 
-    /// The node that says that it leads, or else the one that clients would take for the leader.
+    /// The node that reports being leader, or else the node that acknowledged the last write.
     fn presumed_leader(&self) -> Option<NodeId> {
         self.cluster.elected().filter(|node| self.cluster.leads(*node)).or(self.load.last_writer())
     }

@@ -1,7 +1,7 @@
-//! [`Act::Watch`]: a fault of a script at the first of several I/O points.
+//! [`Act::Watch`]: injects a script's next fault just before a node does one of several given writes or sends.
 //!
-//! The kernel cannot stop waiting for a point. So one that was not reached stays armed for later steps, and is ignored
-//! if the node reaches it in between.
+//! Each such *I/O point* is armed in the kernel like a breakpoint, and cannot be disarmed. So a point that was not
+//! reached stays armed for later steps, and is ignored if the node reaches it while no step waits for it.
 
 use super::{Nemesis, Script, Wish};
 use chaos_node::{Nanos, NodeId};
@@ -10,19 +10,19 @@ use chaos_plan::plan::script::{Act, Selection};
 use chaos_plan::plan::{IoPoint, Moment, OPEN_ENDED, PlannedFault};
 use std::collections::BTreeMap;
 
-/// The kernel's limit.
+/// The maximum number of I/O points (breakpoints before a write or send) that the kernel can watch at once.
 const MOST_ARMED: usize = 32;
 
 #[derive(Debug, Default)]
 pub(super) struct Points {
-    /// By the index of a fault in the nemesis, which only stands for the point and is never injected.
+    /// The I/O points that the kernel watches, by the index of a placeholder fault that is never injected.
     armed: BTreeMap<usize, Moment>,
     watch: Option<Watch>,
 }
 
 #[derive(Debug)]
 struct Watch {
-    /// In the time of the nemesis.
+    /// When the step began to wait for the I/O points, counted from the start of the script.
     since: Nanos,
     /// The index of the step that injects the fault.
     step: usize,
@@ -32,7 +32,7 @@ struct Watch {
 }
 
 impl Points {
-    /// The node that is held at a point, if these nodes were watched.
+    /// The node that is suspended just before an awaited write or send, if a `watch` step named this same selection.
     pub(super) fn held_among(&self, selection: &Selection) -> Option<NodeId> {
         match self.watch.as_ref()? {
             Watch { of, reached: Some(Moment::Point { node, .. }), .. } if of == selection => {
@@ -42,7 +42,7 @@ impl Points {
         }
     }
 
-    /// Ends the watch. Returns when it began and the point, if it reached one.
+    /// Ends the `watch` step. If a node reached an awaited write or send, returns the step's start and that I/O point.
     pub(super) fn take_reached(&mut self) -> Option<(Nanos, Moment)> {
         let watch = self.watch.take()?;
         Some((watch.since, watch.reached?))
@@ -71,7 +71,7 @@ impl Script {
                 awaited.push(when.clone());
                 if armed.len() < MOST_ARMED && armed.values().all(|other| *other != when) {
                     armed.insert(nemesis.faults.len(), when.clone());
-                    // The command of the step before must not pass the point before that is armed.
+                    // Arm the breakpoint before an earlier step's command starts, or the command could get past it.
                     let runs = |wish: &Wish| matches!(wish, Wish::Order(Order::Run { .. }));
                     let place = wishes.iter().position(runs).unwrap_or(wishes.len());
                     wishes.insert(place, Wish::Order(Order::Arm { fault: nemesis.faults.len() }));
@@ -90,7 +90,7 @@ impl Script {
             Some(Watch { since: now, step, of: of.clone(), awaited, reached: None });
     }
 
-    /// A thread is held at the point of an [`Order::Arm`].
+    /// Reports that a thread is suspended just before the write or send that an [`Order::Arm`] named.
     pub fn held(&mut self, fault: usize) {
         if let Some(point) = self.points.armed.remove(&fault)
             && let Some(watch) = &mut self.points.watch
