@@ -50,7 +50,7 @@ pub struct Arena {
 }
 
 impl Arena {
-    /// Prepares a slot of the pool for one run.
+    /// Prepares a slot, which is a reusable network of the pool, for one run.
     fn lease(pool: Arc<Pool>, slot: Slot, ports: Ports, links: Links) -> Result<Arena, ArenaError> {
         let prepared = pool.make_folders(&slot);
         let epoch = slot.links.open(links);
@@ -80,7 +80,7 @@ impl Arena {
         self.epoch
     }
 
-    /// The time since the epoch, by the tester's clock, which no fault affects.
+    /// The time since the arena was acquired, by the clock of chaos itself, which no fault affects.
     pub fn now(&self) -> Nanos {
         true_time().saturating_sub(self.epoch)
     }
@@ -100,7 +100,6 @@ impl Arena {
         self.slot().links.with_middlebox(work)
     }
 
-    /// Captures the packets between nodes from now on.
     pub(crate) fn start_capture(&self) {
         self.slot().links.swap_capture(Some(Capture::default()));
     }
@@ -114,12 +113,12 @@ impl Arena {
         self.slot().links.lost()
     }
 
-    /// The longest unplanned delay of a frame since the last call. Frames are late when the tester waits for a CPU.
+    /// The longest unplanned delay of a frame since the last call. Frames are late when chaos waits for a CPU.
     pub fn take_late(&self) -> Nanos {
         self.slot().links.take_late()
     }
 
-    /// For how long at least one frame of this run has waited for the tester since the last call.
+    /// For how long, since the last call, at least one frame of this run was overdue because chaos lacked a CPU.
     pub fn take_stalled(&self) -> Nanos {
         self.slot().links.take_stalled()
     }
@@ -184,12 +183,12 @@ impl Arena {
         Ok(())
     }
 
-    /// What the run has changed in the working directory of its view.
+    /// What the run has changed in its private view of the working directory.
     pub(crate) fn written(&self) -> Written {
         self.view.as_ref().map_or_default(View::written)
     }
 
-    /// Translates an absolute path in the run's view into a path that chaos itself can open.
+    /// Translates an absolute path, as the run's processes see it, into a path that chaos itself can open.
     pub(crate) fn locate(&self, path: &Path) -> PathBuf {
         self.view.as_ref().map_or_else(|| path.to_owned(), |view| view.locate(path))
     }
@@ -269,7 +268,7 @@ impl Arena {
         self.in_network(end, Rtnl::open)
     }
 
-    /// Lets a sidecar start in the network of its owner. The sidecar's own namespace stays unused.
+    /// Lets a sidecar container start in the network namespace of `owner`. The sidecar's own namespace stays unused.
     pub(crate) fn share_network(&mut self, sidecar: NodeId, owner: NodeId) {
         self.sidecars.insert(sidecar, owner);
     }
@@ -432,7 +431,7 @@ impl Drop for Arena {
         for body in &bodies {
             body.kill();
         }
-        // If this fails, the next run of the slot tries again, and reports the error.
+        // If the files cannot be removed, the next run on this network tries again, and reports the error.
         let _ = self.pool.wipe(slot.number);
         if is_restored {
             self.pool.give_back(slot);

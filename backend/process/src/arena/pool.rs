@@ -60,7 +60,7 @@ pub(super) struct Pool {
     slots: Mutex<Slots>,
     /// The number of arenas so far, which selects the ports of the next one.
     runs: AtomicU32,
-    /// Set if each run gets a private view of the host's files.
+    /// Set if each run gets a private view of the host's files: its layout, and the hidden paths that stay visible.
     pub(super) views: OnceLock<(Arc<Layout>, Visible)>,
     /// The user who has started chaos, unless that is root.
     pub(super) caller: OnceLock<Account>,
@@ -71,7 +71,7 @@ pub(super) struct Pool {
 /// What carries messages between nodes.
 #[derive(Debug)]
 pub(super) enum Network {
-    /// The switch connects the nodes' namespaces. `home` is the namespace of the tester and its clients.
+    /// A software switch connects the nodes' namespaces. `home` is the namespace of chaos and its clients.
     Wired { home: Arc<Netns>, switch: Switch },
     /// Relays connect nodes that share the loopback device. `why` says why there are no namespaces.
     Relayed { thread: RelayThread, why: String },
@@ -85,7 +85,7 @@ pub(super) struct Slot {
     pub(super) nodes: u16,
     pub(super) fixed: Fixed,
     pub(super) local: LocalPorts,
-    /// The namespace of client programs, if they need the localhost of the nodes.
+    /// The network namespace of client programs, if they must reach the nodes through `localhost`.
     pub(super) programs: Option<Arc<Netns>>,
     /// The namespace of each node, n1 first; empty on loopback.
     pub(super) homes: Vec<Arc<Netns>>,
@@ -144,7 +144,7 @@ impl Arenas {
     pub fn protect_host(&self, visible: Visible) -> io::Result<()> {
         let Base { memory, files, scratch, .. } = &*self.pool.base;
         let memory = memory.ok_or(io::ErrorKind::Unsupported)?;
-        // chaos mounts some files of a run after its view exists.
+        // Make the nodes' folder a shared mount, so that later mounts in it also appear in the runs' mount namespaces.
         if files != memory {
             mount(Some(files), files, None::<&str>, MsFlags::MS_BIND, None::<&str>)?;
         }
@@ -160,7 +160,7 @@ impl Arenas {
         self.pool.views.get().map(|(layout, _)| &**layout)
     }
 
-    /// See [`Visible::explain`].
+    /// Adds an explanation if the cluster failed on a path that its view of the host hides: see [`Visible::explain`].
     pub(crate) fn name_hidden_path(&self, target: &TargetPlan, execution: &mut Execution) {
         if let Some((_, visible)) = self.pool.views.get() {
             visible.explain(target, execution);
@@ -199,7 +199,7 @@ impl Arenas {
 }
 
 impl Pool {
-    /// A free slot for a cluster of this size, or a new one.
+    /// Takes a free slot (a reusable network) that fits this cluster, or creates a new slot.
     fn take(&self, nodes: u16, fixed: Fixed, local: LocalPorts) -> Result<Slot, ArenaError> {
         if !(1..=MOST_NODES).contains(&nodes) {
             return Err(ArenaError::Nodes(nodes));
@@ -219,8 +219,8 @@ impl Pool {
         self.make(number, nodes, fixed, local, Arc::default()).map_err(ArenaError::system(what))
     }
 
-    /// A cluster on localhost gets new namespaces. The connections of the last run outlive their processes, and would
-    /// keep a program without `SO_REUSEADDR` from its port.
+    /// Prepares a slot for its next run. Nodes that share `localhost` get new namespaces, because the last run's
+    /// connections outlive their processes, and would keep a program without `SO_REUSEADDR` from binding its port.
     fn reuse(&self, slot: Slot) -> io::Result<Slot> {
         if slot.local.is_empty() {
             return Ok(slot);
@@ -258,7 +258,6 @@ impl Pool {
         Ok(Slot { number, nodes, fixed, local, programs, homes, links })
     }
 
-    /// Offers a slot to later runs.
     pub(super) fn give_back(&self, slot: Slot) {
         lock(&self.slots).free.push(slot);
     }

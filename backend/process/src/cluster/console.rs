@@ -1,7 +1,7 @@
 //! A command or a shell in a node of a paused cluster.
 //!
-//! The tester stands still meanwhile, so no operation or fault begins or ends. Nodes and the network still run, or
-//! they could not respond. Time passes only in [`Console::advance`], which returns as soon as a terminal waits for keys.
+//! The run's event loop stands still, so no operation or fault begins or ends. Nodes and the network still run, or they
+//! could not respond. Time passes only in [`Console::advance`], which returns once a terminal waits for keys.
 
 use super::context::Context;
 use crate::{Kind, NodeCommand, NodeProcess, find_program};
@@ -20,12 +20,12 @@ use std::io::{self, Read, Write};
 use std::os::fd::{AsFd, OwnedFd};
 use std::path::Path;
 
-/// The least and the most time that passes between two screens.
+/// The least and the most virtual time that passes before the command's output is returned to the user.
 const MOMENT: Nanos = Nanos(20_000);
 const SLICE: Nanos = Nanos::from_millis(20);
-/// The most bytes of a screen.
+/// The maximum number of bytes of output that are returned at a time.
 const MOST_BYTES: usize = 64 << 10;
-/// The file of a command's standard input.
+/// The file from which a command reads its standard input.
 const INPUT: &str = "/run/chaos-input";
 
 /// A command to run in a node of a paused cluster.
@@ -51,7 +51,7 @@ pub struct Size {
     pub columns: u16,
 }
 
-/// What the user did since the last screen.
+/// What the user has typed or resized since the console last returned output.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Keys {
     pub bytes: Vec<u8>,
@@ -59,7 +59,7 @@ pub struct Keys {
     pub size: Option<Size>,
 }
 
-/// What the command printed since the last screen.
+/// What the command has printed since the console last returned output.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Screen {
     pub bytes: Vec<u8>,
@@ -70,7 +70,7 @@ pub struct Screen {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Activity {
-    /// It waits for keys.
+    /// The command waits for keyboard input.
     Prompt,
     Busy,
     Exited,
@@ -115,7 +115,7 @@ impl<'a> Console<'a> {
         Ok(Console { context, process, output: output.into(), is_terminal, typed: Vec::new() })
     }
 
-    /// Lets time pass until the command waits for keys, but at most for a slice.
+    /// Sends the keys, and lets time pass until the command waits for more or exits, but at most for `SLICE`.
     ///
     /// # Errors
     /// If the terminal or the pipe fails.
@@ -127,7 +127,7 @@ impl<'a> Console<'a> {
         let (end, mut wait, mut bytes) = (self.context.now() + SLICE, MOMENT, Vec::new());
         let activity = loop {
             if !self.typed.is_empty() {
-                // A full terminal takes them later.
+                // If the terminal's buffer is full, the remaining keys are written later.
                 let taken = self.output.write(&self.typed).unwrap_or(0);
                 self.typed.drain(..taken);
             }
@@ -136,12 +136,12 @@ impl<'a> Console<'a> {
             let (known, room) = (bytes.len(), (MOST_BYTES - bytes.len()) as u64);
             let is_closed = match (&self.output).take(room).read_to_end(&mut bytes) {
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => false,
-                // No process has the terminal open.
+                // EIO means that no process has the terminal open any more.
                 Err(error) if error.raw_os_error() == Some(libc::EIO) => true,
                 read => (read? as u64) < room,
             };
             let is_quiet = bytes.len() == known;
-            // A background job may keep the terminal open.
+            // Check for the exit too, because a background job may keep the terminal open.
             if is_closed || (self.is_terminal && is_quiet && self.process.try_wait().is_some()) {
                 break Activity::Exited;
             } else if is_quiet && self.is_terminal && self.awaits_keys() {
@@ -154,8 +154,8 @@ impl<'a> Console<'a> {
         Ok(Screen { bytes, activity, now: self.context.now() })
     }
 
-    /// Whether the foreground job needs keys and nothing else. Line editors wait in `select`, which does not show for
-    /// what. But they have the terminal in raw mode, and only at their prompt.
+    /// Whether the foreground job waits only for keyboard input. Line editors block in `select`, which does not show
+    /// what they wait for. But they put the terminal in raw mode only at their prompt.
     fn awaits_keys(&self) -> bool {
         let (Ok(job), Ok(mode)) = (tcgetpgrp(&self.output), tcgetattr(&self.output)) else {
             return false;
@@ -204,7 +204,7 @@ impl BlockedOn {
     }
 }
 
-/// Its environment has the node's address, and the variables of the node's program.
+/// Builds the command to run in a node, with the node's address and its program's variables in the environment.
 fn command(context: &Context, Question { node, words, .. }: &Question) -> io::Result<NodeCommand> {
     let (program, args) = words.split_first().ok_or(io::ErrorKind::InvalidInput)?;
     let (place, inside) =

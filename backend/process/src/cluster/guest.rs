@@ -1,5 +1,5 @@
-//! The cluster in the guest of an exact run: it boots before its plan is known, messages take time, and it can pause
-//! so that somebody looks at a node.
+//! The cluster of a deterministic run, inside User-Mode Linux (the guest). It boots before its plan is known, its
+//! messages get artificial delays, and it can pause so that the user can inspect a node.
 
 use super::console::{Console, Question};
 use super::phases::checkpoints::{Alarm, Host};
@@ -18,7 +18,7 @@ use std::io;
 use std::rc::Rc;
 use std::sync::Arc;
 
-/// The cluster of an exact run.
+/// The cluster of a deterministic run, inside User-Mode Linux.
 pub struct Guest {
     cluster: Cluster,
     /// The result of the boot.
@@ -32,10 +32,10 @@ pub enum Outcome {
 }
 
 impl Guest {
-    /// No node runs yet. All messages of the boot have these delays, besides those of the network.
+    /// Creates a cluster in which no node runs yet. Messages of the boot get `delays`, besides those of the network.
     ///
     /// # Errors
-    /// If there is no arena.
+    /// If no network can be acquired for the cluster.
     pub fn new(
         spec: ClusterSpec,
         delays: LinkParams,
@@ -57,10 +57,10 @@ impl Guest {
         self.cluster.now()
     }
 
-    /// Returns whether the cluster serves, or None if it has paused before.
+    /// Boots the cluster, and returns whether it serves. Returns `None` if the time `pause` comes first.
     ///
     /// # Errors
-    /// If it cannot wait for the pause.
+    /// If the timer for the pause cannot be set.
     pub async fn boot(&mut self, pause: Nanos) -> io::Result<Option<bool>> {
         let pause = self.alarm(pause)?;
         if self.served.is_ok() {
@@ -73,10 +73,10 @@ impl Guest {
         Ok(Some(matches!(self.served, Ok(Some(_)))))
     }
 
-    /// Runs the head of a plan and what follows from the host, with other delays of messages.
+    /// Runs the first part of a plan and the parts that `host` sends, until the time `pause`. Messages get `delays`.
     ///
     /// # Errors
-    /// If it cannot wait for the pause.
+    /// If the timer for the pause cannot be set.
     pub async fn run(
         mut self,
         plan: &Plan,
@@ -98,7 +98,7 @@ impl Guest {
             ended = &mut work => Some(ended),
         };
         let Some(ended) = ended else {
-            // The clients stay connected.
+            // Leak the future instead of dropping it, so that the clients stay connected during the pause.
             std::mem::forget(work);
             return Ok(Outcome::Paused(Box::new(self)));
         };
@@ -108,7 +108,7 @@ impl Guest {
         Ok(Outcome::Executed(Box::new(execution), recording))
     }
 
-    /// Rings at this time of the run.
+    /// Creates an alarm that rings at this time of the run.
     fn alarm(&self, at: Nanos) -> io::Result<Alarm> {
         let alarm = Alarm::new()?;
         alarm.set(self.cluster.context.site.arena.epoch() + at)?;
@@ -132,7 +132,7 @@ async fn boot_warm(cluster: &mut Cluster) -> Result<Option<Served>, String> {
     Ok(served)
 }
 
-/// Gives a booted cluster the seed, the keys and the delays of a plan.
+/// Applies a plan's seed, keys and message delays to a cluster that has booted without knowing the plan.
 async fn adopt(
     cluster: &mut Cluster,
     booted: Served,
@@ -147,7 +147,7 @@ async fn adopt(
         links.replace(site.spec.links().everywhere(delays));
     });
     let (sessions, probing) = (site.spec.sessions, cluster.context.launcher.probing());
-    // The latencies of the boot say nothing about those with other delays.
+    // Send test requests again: the plan may have new keys, and its message delays change the latencies.
     if probing.adapts_timeouts || probing.creates_keys {
         return boot::probe(cluster, cluster.now(), Some(booted.writes)).await;
     }

@@ -1,4 +1,4 @@
-//! How late the tester, a frame or a node was for lack of a CPU.
+//! Measures scheduling lag: how long chaos, a forwarded frame or a node has waited for a CPU.
 
 use super::context::{Context, TICK, Timer};
 use super::nodes::{Node, Nodes};
@@ -8,18 +8,18 @@ use chaos_run::driver::Stall;
 
 pub(super) struct Lag {
     longest: Nanos,
-    /// The waits that the driver has not heard of yet.
+    /// The waits for a CPU that have not been reported to the driver yet.
     stall: Stall,
     is_frozen: bool,
     waits: Waits,
-    /// The time between two samples of the waits.
+    /// The time between two samples of how long the nodes have waited for a CPU.
     interval: Nanos,
     last_sample: Nanos,
 }
 
 impl Lag {
     pub(super) fn new(context: &Context) -> Lag {
-        // Other software may have many threads.
+        // Software that forks may have many threads, which makes each sample costly, so it is sampled less often.
         let forks = context.launcher.software().habits().forks;
         let interval = Nanos::from_millis(if forks { 250 } else { 100 });
         let waits = Waits::every(interval);
@@ -38,7 +38,7 @@ impl Lag {
         self.longest
     }
 
-    /// The waits since the last call, and that of a timer which is overdue now.
+    /// The waits for a CPU since the last call, including the delay of a timer that is overdue now.
     pub(super) fn take_stall(&mut self, context: &Context, now: Nanos) -> Stall {
         self.record(context.events.overdue(now));
         std::mem::take(&mut self.stall)
@@ -51,7 +51,7 @@ impl Lag {
         }
     }
 
-    /// Later delays do not count. Minutes of overtime have some on any machine, and they explain no failure that long.
+    /// Ignores later lag. Any machine lags at times during a wait of minutes, which does not explain so long an outage.
     pub(super) fn freeze(&mut self) {
         self.is_frozen = true;
     }
@@ -70,7 +70,7 @@ impl Lag {
         self.stall.total += stalled.min(elapsed);
     }
 
-    /// How late anything was until now does not matter.
+    /// Forgets the longest lag so far, so that lag during the boot does not count.
     pub(super) fn reset(&mut self, context: &mut Context, nodes: &Nodes) {
         self.waits.reset(&waiting(context, nodes));
         context.site.arena.take_late();
@@ -80,7 +80,7 @@ impl Lag {
     }
 }
 
-/// The processes whose waits count. Computing takes no time in an exact run.
+/// The processes whose waits for a CPU are measured. A deterministic run has none, since computing takes no time there.
 fn waiting(context: &Context, nodes: &Nodes) -> Vec<i32> {
     if context.site.world.is_deterministic() {
         return Vec::new();

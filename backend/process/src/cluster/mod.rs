@@ -58,7 +58,7 @@ pub async fn execute(
     execute_with(plan, arenas, launcher, limit, Rc::default()).await.0
 }
 
-/// Like [`execute`], but the caller can cancel the run's overtime, and also gets the captured packets.
+/// Like [`execute`], but the caller can cancel the extra wait for a late recovery, and gets the captured packets.
 pub(crate) async fn execute_with(
     plan: &Plan,
     arenas: &Arenas,

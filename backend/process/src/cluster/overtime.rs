@@ -1,23 +1,23 @@
-//! What a run and its world tell each other: its phase, and whether its overtime goes on. Both are on one thread.
+//! What a run shares with its caller on the same thread: its phase, and its overtime, the wait for a late recovery.
 
 use chaos_run::driver::{Overdue, RunStatus};
 use std::cell::Cell;
 
 #[derive(Default)]
 pub struct Overtime {
-    /// None during the boot.
+    /// The phase of the run. `None` during the boot.
     pub status: Cell<Option<RunStatus>>,
     pub(super) overdue: Cell<Option<Overdue>>,
     is_cancelled: Cell<bool>,
 }
 
 impl Overtime {
-    /// What the run waits for now.
+    /// What the run still waits for after the `recovery` time has passed, if anything.
     pub fn overdue(&self) -> Option<Overdue> {
         self.overdue.get()
     }
 
-    /// Lets the run end as if it had no overtime.
+    /// Makes the run stop waiting for a late recovery.
     pub fn cancel(&self) {
         self.is_cancelled.set(true);
     }

@@ -28,7 +28,7 @@ use std::sync::Arc;
 /// A tick is the timer for periodic work, such as health checks. This is the longest interval of ticks while such work is
 /// needed.
 const IDLE_TICK: Nanos = Nanos::from_secs(1);
-/// In an exact run, the interval of ticks is the time since the cluster's last change, divided by this number.
+/// In a deterministic run, the interval of periodic work is the time since the last change divided by this number.
 const BACKOFF: u64 = 32;
 
 pub struct Cluster {
@@ -40,9 +40,9 @@ pub struct Cluster {
     pub(super) lag: Lag,
     pub(super) traffic: Traffic,
     pub(super) overtime: Rc<Overtime>,
-    /// When a node last started or exited, a fault was injected or a final task began.
+    /// When a node last started or exited, a fault was injected, or a step after the faults began.
     changed: Nanos,
-    /// Whether the next tick was scheduled after more than the usual [`TICK`].
+    /// Whether the next round of periodic work was scheduled after more than the usual [`TICK`].
     has_backed_off: bool,
     /// The helper services of the nodes. This field is last, so that they are dropped after the nodes.
     pub(super) surroundings: Surroundings,
@@ -99,8 +99,8 @@ impl Cluster {
         self.record(NodeId(1), Note::Diagnostic(diagnostic));
     }
 
-    /// Reports to the world whether the run is in overtime, which is the extra wait for a late recovery. Ends the overtime if
-    /// the world has cancelled it, and returns whether it has.
+    /// Tells the run's caller whether the run is in overtime, which is the extra wait for a late recovery. Ends the
+    /// overtime if the caller has cancelled it, and returns whether the caller has.
     pub(super) fn share_overtime(&mut self, driver: &mut Driver<'_>) -> bool {
         if self.overtime.is_cancelled() {
             driver.end_overtime();
@@ -206,8 +206,8 @@ impl Cluster {
         Ok(())
     }
 
-    /// In an exact run ticks back off, so that idle minutes of virtual time cost little CPU. In real time they stay
-    /// frequent, because they measure how long chaos waits for a CPU.
+    /// The time until the next round of periodic work. A deterministic run backs off, so that idle minutes of virtual
+    /// time cost little CPU. In real time rounds stay frequent, because they measure how long chaos waits for a CPU.
     fn time_to_next_tick(&self, at: Nanos) -> Nanos {
         let site = &self.context.site;
         if !site.world.is_deterministic() {
@@ -222,7 +222,7 @@ impl Cluster {
         (at.saturating_sub(self.changed) / BACKOFF).clamp(TICK, longest)
     }
 
-    /// Makes ticks frequent again after a change in the cluster.
+    /// Makes the periodic work, such as polling, frequent again after a change in the cluster.
     pub(super) fn end_backoff(&mut self) {
         self.changed = self.now();
         if std::mem::take(&mut self.has_backed_off) {
@@ -344,7 +344,7 @@ impl Cluster {
     /// Warns of a difference from Docker, which removes the network of a container that stops and so leaves its sidecars
     /// without one.
     pub(super) fn warn_of_sidecars(&mut self, owner: NodeId, event: &str) {
-        // The boot holds a sidecar back until its owner listens, which Docker does not.
+        // A sidecar that chaos has not started yet counts as running if Docker would already have started it.
         let is_held_back = |node: &Node| {
             let mut needs = node.service.iter().flat_map(|service| &service.lifecycle.needs);
             node.starts() == 0 && needs.all(|(_, condition)| *condition == Condition::Started)

@@ -1,4 +1,4 @@
-//! What nodes need besides each other, and the messages between nodes if that reports them.
+//! The helper services that run beside the nodes, and the messages between nodes that these helpers report.
 
 use super::context::Context;
 use crate::host::true_time;
@@ -23,7 +23,7 @@ impl Surroundings {
         let witness =
             Rc::new(move |passage| _ = sender.send((true_time().saturating_sub(epoch), passage)));
         if let Some(work) = context.launcher.software().surroundings(&context.site, witness)? {
-            // Such a system reports all messages, so an empty list means that there were none.
+            // A system with helpers reports all messages, so an empty log means that none were sent.
             self.messages = Some((MessageLog::default(), passages));
             self.tasks.spawn_local(work);
         }
@@ -41,11 +41,10 @@ impl Surroundings {
     }
 }
 
-/// The messages so far.
 #[derive(Default)]
 struct MessageLog {
     messages: Messages,
-    /// The places of the recorded messages, by sender and number.
+    /// The index in `messages.sent` of each message that has not arrived yet, by its sender and number.
     places: FxHashMap<(NodeId, u64), usize>,
 }
 

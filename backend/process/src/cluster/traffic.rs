@@ -1,8 +1,8 @@
-//! Records the replicas of the user's server that show no sign of knowing another node: no packet, no redirect that names one,
-//! and no open file on the shared drive.
+//! Records the replicas of the user's server that show no sign of knowing another node: no packet, no redirect to
+//! another node, and no open file on the shared drive.
 //!
-//! A node that fails to join has traffic too, at each start. So for a store only the time counts from its baseline, which
-//! has writes to replicate, to the node's first restart. A candidate for a lock may wait in silence after its first request.
+//! A node that fails to join also sends packets at each start. So a store's traffic counts only from its first writes
+//! to the node's first restart. Without clients the boot counts too, since a candidate for a lock may wait in silence.
 
 use super::context::Context;
 use super::nodes::{Node, Nodes};
@@ -18,13 +18,13 @@ use std::path::Path;
 #[derive(Default)]
 pub(super) struct Traffic {
     watched: BTreeSet<NodeId>,
-    /// Those that no client has asked yet, and that may well serve.
+    /// The watched nodes that have had no client request yet. They might serve one, so they are not reported.
     unasked: BTreeSet<NodeId>,
     /// The node of each client's last request.
     requests: BTreeMap<usize, NodeId>,
-    /// Whether the nodes had no traffic in their boot.
+    /// Whether no node communicated with another during the boot.
     booted_apart: bool,
-    /// The nodes that had traffic on the links of a shared boot, which a plan replaces.
+    /// The nodes that had traffic in the boot of a deterministic run, whose counters are lost when the plan is applied.
     connected_in_boot: BTreeSet<NodeId>,
 }
 
@@ -70,7 +70,7 @@ impl Traffic {
         self.booted_apart && are_apart(context, nodes)
     }
 
-    /// The node is about to restart, or the run is over.
+    /// Records that a watched node never communicated, if so. It is called before a restart and at the end of the run.
     pub(super) fn conclude(&mut self, context: &mut Context, nodes: &Nodes, node: NodeId) {
         if self.watched.remove(&node)
             && !self.unasked.contains(&node)
@@ -82,7 +82,7 @@ impl Traffic {
     }
 }
 
-/// Notes the nodes that cannot have held any data, so that `may_lose` excuses nothing at their crashes.
+/// Notes the nodes without clients or traffic. They hold no data, so `may_lose` allows no loss when they crash.
 pub(super) fn note_bystanders(context: &mut Context, plan: &Plan) {
     // The user's own clients may talk to any node.
     let asks_first_role = plan.target.server().is_some_and(|server| {

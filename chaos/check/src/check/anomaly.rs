@@ -101,7 +101,7 @@ pub(crate) fn proofs<'a>(
             proofs.entry(Anomaly::LostWrite).or_insert(*read);
         }
     }
-    // Where reads can be stale, a write is only lost if no node has it.
+    // If reads can be stale, a write counts as lost only if every serving node has returned a read without it.
     let witnesses = if proofs.contains_key(&Anomaly::StaleRead) { serving } else { 1 };
     let absences = last.iter().filter_map(|read| keys[&read.key()].absence(read, execution));
     let losses =
@@ -370,7 +370,7 @@ impl<'a> Key<'a> {
     fn absence(&self, last: &Operation<'a>, execution: &Execution) -> Option<Absence<'a>> {
         let lacks = |read: &&Operation<'_>| self.missed(read).is_some();
         let mut lacking: Vec<_> = self.reads.iter().rev().take(READS).take_while(lacks).collect();
-        // Drop an earlier read if the write that it lacks appears in a later read. `READS` bounds this quadratic search.
+        // Drop the earliest read if a later read has the write that it lacks. `READS` bounds this quadratic search.
         while let Some((first, later)) = lacking.split_last()
             && !self.is_counter
             && self

@@ -1,4 +1,4 @@
-//! The table of built-in properties: how each is evaluated, which stage of a run waits for it, and which time limit it has.
+//! The table of built-in properties: how each is evaluated, how a run waits for it to hold, and its time limit.
 
 use super::allowed_loss;
 use super::timeliness::{self, TimeLimit};
@@ -44,7 +44,7 @@ pub(crate) struct Check {
     pub definition: &'static Definition,
     pub measure: Measure,
     pub traits: &'static [Trait],
-    /// The stage after the faults in which a run waits for the property to hold.
+    /// The wait after the faults, such as the final reads, during which the property must come to hold.
     pub stage: Option<Stage>,
     pub limit: Option<TimeLimit>,
     /// The kinds of violation (flaws) that a longer wait could resolve. An empty list means all kinds.
@@ -229,7 +229,7 @@ impl Check {
         }
     }
 
-    /// Whether a longer wait could have resolved this kind of violation. Meaningful only for a property with a time limit or a stage.
+    /// Whether waiting longer could have resolved this kind of violation. Only for properties that a run waits for.
     pub(crate) fn is_timed(&self, flaw: &str) -> bool {
         self.timed_flaws.is_empty() || self.timed_flaws.contains(&flaw)
     }

@@ -21,7 +21,7 @@ use std::fmt;
 /// The smallest page size that is assumed. A list that stops growing below this length is unlikely to be paginated.
 const SMALLEST_PAGE: usize = 5;
 
-/// The plan of the control run. Its one client stays with a node while that node responds, which rules out replication lag.
+/// The plan that repeats a failed run without faults. Its one client stays with a node, to rule out replication lag.
 pub fn plan(failed: &Plan, property: Property) -> Plan {
     let all = failed.load.clients.iter().flat_map(|client| &client.operations);
     let mut operations: Vec<_> =
@@ -71,7 +71,7 @@ pub fn refusal(execution: &Recorded) -> Option<Refusal> {
     first
 }
 
-/// The same plan without faults: no drill, a default network, and no extended wait for recovery.
+/// The same plan with no faults, no final test with nodes down, a default network, and no extra wait for recovery.
 pub fn without_faults(plan: &Plan) -> Plan {
     let mut calm = plan.clone();
     (calm.schedule.faults, calm.schedule.ending) = (Faults::None, Ending::None);
@@ -79,7 +79,7 @@ pub fn without_faults(plan: &Plan) -> Plan {
     calm
 }
 
-/// The likely reason why a control without faults failed. Most are errors in the workload's description of the server.
+/// The likely reason why a re-execution without faults failed too. Mostly the workload describes the server wrongly.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Cause {
@@ -97,7 +97,7 @@ pub enum Cause {
 }
 
 impl Cause {
-    /// The cause for a control run whose cluster was unavailable at the end.
+    /// The cause for a run without faults whose cluster was unavailable at the end.
     pub fn of_outage(execution: &Recorded) -> Cause {
         let is_silent = !unresponsive(&last_responses(execution)).is_empty();
         let has_crashed = execution.nodes.iter().any(|node| node.crashed.is_some());
@@ -105,7 +105,7 @@ impl Cause {
     }
 }
 
-/// Why a control failed.
+/// Why a failure also occurred in the control, a re-execution with one client and no faults.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Diagnosis {
     pub cause: Cause,
@@ -113,7 +113,7 @@ pub struct Diagnosis {
     pub exchanges: Vec<Exchange>,
 }
 
-/// Diagnoses why a control run failed. `None` if the write and the read went to different nodes, because replicas may really differ.
+/// Diagnoses a failure without faults. `None` if the write and the read went to two nodes, since replicas can diverge.
 pub fn diagnose(plan: &Plan, execution: &Recorded, evidence: &Evidence) -> Option<Diagnosis> {
     let (operations, exchanges) = (Timeline::of(execution).operations, Exchange::all(execution));
     if let Some(RefusedWrite { write, read }) =

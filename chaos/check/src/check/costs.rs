@@ -6,7 +6,7 @@ use chaos_plan::plan::Plan;
 use chaos_property::{Execution, Timeline};
 use serde::{Deserialize, Serialize};
 
-/// What a run cost.
+/// The message count and the latencies of a run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Costs {
     /// Messages between nodes.
@@ -20,7 +20,7 @@ pub struct Costs {
     pub until_everywhere: Option<Span>,
 }
 
-/// Some times.
+/// The median and the maximum of some durations.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Span {
     pub median: Nanos,
@@ -28,7 +28,6 @@ pub struct Span {
 }
 
 impl Span {
-    /// `None` for no times.
     fn of(mut times: Vec<Nanos>) -> Option<Span> {
         times.sort_unstable();
         Some(Span { median: *times.get(times.len() / 2)?, longest: *times.last()? })

@@ -143,14 +143,14 @@ fn tolerated(plan: &Plan, run: &RecordedRun<'_>) -> Vec<Diagnostic> {
     all
 }
 
-/// Whether the host lagged too much for even the shortest time limit that a property may have.
+/// Whether the host's scheduling lag was too high for even the shortest time limit that a property may have.
 fn was_overloaded(plan: &Plan, execution: &Recorded) -> bool {
     let (timeline, budget) = (&Timeline::default(), &Budget::default());
     let run = Run { execution, timeline, terms: plan.terms(), budget };
     run.were_clients_late(Nanos::ZERO)
 }
 
-/// Whether a promise that was parsed from a node's log matches a template, in which groups such as `$1` stand for any text.
+/// Whether a promise (a durable commitment that a node logged) matches a template, in which `$1` matches any text.
 fn fits(template: &str, promise: &str) -> bool {
     let is_name = |c: char| c.is_alphanumeric() || "_{}".contains(c);
     let mut parts = template.split('$');

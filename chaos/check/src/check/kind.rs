@@ -4,7 +4,7 @@ use super::Property;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// A property and a flaw, by which failures are grouped. Stored as `election-safety: two-leaders-in-a-term`.
+/// A property and its flaw (the kind of violation). Stored as `election-safety: two-leaders-in-a-term`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(from = "String", into = "String")]
 pub struct ViolationKind {

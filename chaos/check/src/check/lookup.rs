@@ -20,27 +20,27 @@ pub trait PropertyExt: Into<Property> + Copy {
         Check::of(self.into()).traits.contains(&wanted)
     }
 
-    /// The stage in which a run waits for it to hold.
+    /// The wait after the faults, such as the final reads, during which the property must come to hold.
     fn stage(self) -> Option<Stage> {
         Check::of(self.into()).stage
     }
 
-    /// What it says, in a line.
+    /// A one-line description of the property.
     fn about(self) -> &'static str {
         self.definition().about
     }
 
-    /// What it demands, in a sentence for newcomers.
+    /// What the property demands, in a sentence for newcomers.
     fn demands(self) -> &'static str {
         self.definition().demands
     }
 
-    /// The paper that defines it; may be empty.
+    /// The paper that defines the property; may be empty.
     fn source(self) -> &'static str {
         self.definition().source
     }
 
-    /// What the amount that it checked counts, in the singular.
+    /// The singular noun for the items that the property checks, such as "operation".
     fn unit(self) -> &'static str {
         Check::of(self.into()).measure.unit()
     }
@@ -50,12 +50,12 @@ pub trait PropertyExt: Into<Property> + Copy {
         Check::of(self.into()).measure.why_none()
     }
 
-    /// Whether it has a time limit.
+    /// Whether the property has a time limit.
     fn is_timed(self) -> bool {
         self.definition().timed
     }
 
-    /// Whether it is a general property of the results that clients got.
+    /// Whether this is a built-in property that checks the results that clients received.
     fn reads_history(self) -> bool {
         matches!(
             Check::of(self.into()).measure,

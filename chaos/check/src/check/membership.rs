@@ -1,7 +1,7 @@
-//! Whether each replica of the user's server took part. A cluster that never formed is one node, which passes most checks.
+//! Checks that each replica of the user's server took part, since a lone node would pass most checks.
 //!
 //! A node takes part if it serves an operation, leads or follows a leader. A replica that does none of that may still
-//! replicate in silence, but not without packets.
+//! replicate, so it is reported only if it also exchanged no packet or never responded.
 
 use chaos_node::{NodeId, Observation, Role};
 use chaos_plan::diagnostic::Diagnostic;

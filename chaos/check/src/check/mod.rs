@@ -262,7 +262,7 @@ pub fn with_run<T>(
     ))
 }
 
-/// See [`linearizable::retold`].
+/// Explains a linearizability violation in detail, for a report: see [`linearizable::retold`].
 pub fn retold(plan: &Plan, execution: &Execution) -> Option<(Vec<u64>, Retold)> {
     // If the workload allows losses, the checker would explain the first lost write, which may be an allowed one.
     if plan.oracle.allowed_loss.is_some() {
@@ -272,8 +272,8 @@ pub fn retold(plan: &Plan, execution: &Execution) -> Option<(Vec<u64>, Retold)> 
     }
 }
 
-/// The verdict of a property: its worst violation that is not in doubt. If the run did not wait long enough to prove a lost write,
-/// a milder violation may still be certain.
+/// The verdict of a property: its worst violation that is certain. If the run did not wait long enough to prove a lost
+/// write, a milder violation may still be certain.
 fn judge(property: Property, plan: &Plan, run: &RecordedRun<'_>) -> Verdict {
     let found = match plan.target.server().and_then(|it| missing_evidence(property, it)) {
         Some(advice) => vec![chaos_property::Verdict::Unknown(advice.to_owned())],

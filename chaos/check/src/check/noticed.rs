@@ -10,8 +10,8 @@ use chaos_property::{Execution, FaultRecord, Operation, Timeline};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-/// Whether a request failed or was retried, or a leader was elected, between the first fault and the drill. None if
-/// no fault took effect, if there is only a drill, if there are no clients, or if a script says itself what must be seen.
+/// Whether a request failed or was retried, or a leader was elected, during the faults. A final test with nodes down (a
+/// drill) does not count. `None` if no fault took effect, or the run has only a drill, no clients or a user's script.
 pub fn noticed(plan: &Plan, execution: &Execution) -> Option<bool> {
     let (faults, drill) = execution.faults.split_at(before_drill(execution).len());
     let has_effect = |fault: &&FaultRecord| fault.effect.is_some();
@@ -26,7 +26,7 @@ pub fn noticed(plan: &Plan, execution: &Execution) -> Option<bool> {
         Observation::Note { topic, .. } => topic == Completion::RETRY,
         _ => false,
     });
-    // Nodes that respond from their own state fail no request, even if they are cut off for longer than its timeout.
+    // Where each node responds from its own state, no request fails, so a partition longer than the timeout counts.
     let is_long_cut = |fault: &FaultRecord| {
         let until = fault.ended.unwrap_or(execution.phases.end);
         !fault.cut.is_empty()
@@ -41,8 +41,8 @@ pub fn noticed(plan: &Plan, execution: &Execution) -> Option<bool> {
     )
 }
 
-/// The history does not show the retry of a read, but it takes longer than an attempt. A server that is so slow
-/// without faults has longer timeouts.
+/// Whether the first operation that outlasted the timeout of an attempt ended `during` the faults. That shows a retried
+/// read, which the history does not record.
 fn has_slow_request(execution: &Execution, during: &Range<Nanos>, attempt: Nanos) -> bool {
     let end_if_slow = |operation: &Operation<'_>| {
         let end = operation.end?.time.0;
@@ -52,7 +52,7 @@ fn has_slow_request(execution: &Execution, during: &Range<Nanos>, attempt: Nanos
     first.is_some_and(|end| during.contains(&end))
 }
 
-/// Whether a submission was still not done after twice as long as any before the faults took, as if it was redelivered.
+/// Whether a submitted job stayed undone twice as long as any job took before the faults, which suggests a redelivery.
 fn has_delayed_work(execution: &Execution, first_fault: Nanos) -> bool {
     let (mut submitted, mut usual, mut longest) = (BTreeMap::new(), None, 0);
     for operation in Timeline::of(execution).operations {
@@ -70,7 +70,7 @@ fn has_delayed_work(execution: &Execution, first_fault: Nanos) -> bool {
     longest > usual.map_or(Nanos::from_secs(1).0, |it| 2 * it)
 }
 
-/// A node that refuses a request by the rules of its API, such as a sale without stock, does so without faults, too.
+/// Whether a request failed `during` the faults. A refusal also seen before them, such as "out of stock", is ignored.
 fn has_failed_request(history: &[Event], during: &Range<Nanos>) -> bool {
     let (before, after) =
         history.split_at(history.partition_point(|event| event.time.0 < during.start.0));

@@ -5,7 +5,7 @@ use chaos_node::Observation;
 use chaos_plan::faults::disk::POSIX_ONLY;
 use chaos_property::Execution;
 
-/// Adds the last such state before the violation to its summary. The flaw stays, so failures are grouped as before.
+/// Appends the last such disk state before the violation to its summary. The grouping of failures is not affected.
 pub(super) fn label(mut evidence: Evidence, execution: &Execution) -> Evidence {
     let before = execution.trace.iter().filter(|it| evidence.time.is_none_or(|at| it.time <= at));
     let mut notes = before.filter_map(|traced| match &traced.observation {

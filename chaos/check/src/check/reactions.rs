@@ -1,4 +1,4 @@
-//! What a system went through in a run. Faults that it never had to react to test little.
+//! Counts the failovers, catch-ups and restarts in a run. Faults that provoke no such reaction test little.
 
 use chaos_checker::Value;
 use chaos_node::{Nanos, NodeId, Role};
@@ -26,7 +26,7 @@ pub struct Reactions {
     pub drills: u64,
 }
 
-/// An acknowledged operation that has an argument.
+/// An acknowledged operation that has an argument, and so is taken to be a write.
 struct Write {
     began: Nanos,
     ended: Nanos,
@@ -49,7 +49,7 @@ impl Write {
 impl Reactions {
     pub fn of(plan: &Plan, execution: &Execution, timeline: &Timeline<'_>) -> Reactions {
         let ready = execution.phases.ready.unwrap_or(Nanos::MAX);
-        // The first election may go on after the cluster serves.
+        // Count only leader changes after the first fault: the first election may go on after the cluster serves.
         let first_fault = execution.faults.iter().filter_map(|it| it.applied).min();
         let disturbed = first_fault.unwrap_or(Nanos::MAX).max(ready);
         let leaders: Vec<_> =
@@ -106,7 +106,7 @@ impl Reactions {
         *self == Reactions::default()
     }
 
-    /// Whether one of the gaps remains after them.
+    /// Whether the warning `gap`, such as "no failover was tested", still applies given these reactions.
     pub fn leave(&self, gap: &Diagnostic) -> bool {
         match gap {
             Diagnostic::NoFailover => self.failovers == 0,
@@ -117,7 +117,7 @@ impl Reactions {
     }
 }
 
-/// The victims that do not run, or that no other node reaches.
+/// The victims of a fault that are down or paused, or that no other node can reach.
 pub fn absent(fault: &FaultRecord, nodes: u16) -> Vec<NodeId> {
     let others = || (1..=nodes).map(NodeId).filter(|node| !fault.victims.contains(node));
     let is_cut_off = |node: NodeId| others().all(|other| fault.cut.contains(&(other, node)));
@@ -129,7 +129,7 @@ pub fn absent(fault: &FaultRecord, nodes: u16) -> Vec<NodeId> {
         .collect()
 }
 
-/// The reaction for which the generated steps of a run waited in vain, with the faults of that time.
+/// Describes the reaction that a generated fault script waited for in vain, and the faults that were active then.
 pub fn missed_reaction(plan: &Plan, execution: &Execution) -> Option<String> {
     let Some(ScriptEnd::Failed(failure)) =
         execution.script.as_ref().filter(|_| plan.has_generated_steps())

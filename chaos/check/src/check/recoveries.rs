@@ -1,7 +1,7 @@
 //! How long a cluster took to recover from each fault.
 //!
-//! The time counts from the end of a fault to the next operation that succeeds. For the last fault it lasts until all
-//! that the run had to wait for works again. chaos only samples, so each time is an upper bound.
+//! The time counts from the end of a fault to the next operation that succeeds. After the last fault, it counts until
+//! everything that the run waits for works again. chaos only samples, so each time is an upper bound.
 
 use crate::check::PropertyExt;
 use chaos_checker::{Event, EventType, Value};
@@ -14,12 +14,12 @@ use chaos_plan::plan::Property;
 use chaos_plan::plan::{Baseline, Plan, Wait};
 use chaos_property::{Execution, FaultRecord};
 
-/// A stage that is over sooner has only confirmed an earlier recovery. A worker's traffic takes longer to observe.
+/// A wait after the faults that ends sooner only confirms an earlier recovery. Services take longer to observe.
 const PROMPT: Nanos = Nanos::from_millis(500);
 const PROMPT_SERVICES: Nanos = Nanos::from_millis(2500);
 
-/// Those of a valid run. A fault has none if another one outlasts it, or begins before the cluster has recovered. The last
-/// fault has none if a worker has not reconnected.
+/// The recovery times in a valid run. A fault has no entry if another fault outlasts it, or begins before the cluster
+/// has recovered. The last fault has no entry if a worker has not reconnected.
 pub fn recoveries(plan: &Plan, execution: &Recorded) -> Vec<Recovery> {
     let period = |fault: &FaultRecord| fault.applied.zip(fault.ended.or(execution.phases.healed));
     let effective = before_drill(execution).iter().filter(|fault| fault.effect.is_some());
@@ -56,7 +56,7 @@ fn successes_since(execution: &Execution, time: Nanos) -> impl DoubleEndedIterat
     later.iter().filter(|event| event.kind == EventType::Ok)
 }
 
-/// The value of a test command is its exit code.
+/// The time of the first successful operation after `since`. A test command succeeds if its value, the exit code, is 0.
 fn next_success(plan: &Plan, execution: &Execution, since: Nanos) -> Option<Nanos> {
     let has_passed = |event: &&Event| plan.load.template.is_none() || event.value == Value::Int(0);
     successes_since(execution, since).find(has_passed).map(|event| Nanos(event.time.0))
@@ -68,7 +68,7 @@ fn fully_recovered(plan: &Plan, execution: &Recorded, since: Nanos) -> Option<Na
     if read > healed + plan.oracle.settle + PROMPT {
         served = served.max(Some(read));
     }
-    // Nothing else is sampled in the protocols that chaos hosts.
+    // For a Rust protocol with the default waits, a run samples nothing but its operations.
     let is_plain = plan.baseline == Baseline::default()
         && plan.schedule.wait == Wait::default()
         && plan.load.timed_keys.is_none();
@@ -85,7 +85,7 @@ fn fully_recovered(plan: &Plan, execution: &Recorded, since: Nanos) -> Option<Na
             served = served.max(Some(settled));
         }
     }
-    // The drain of leases always waits for one to expire.
+    // Count the wait for accepted work to be done, except with leases, where it always lasts until a lease expires.
     if plan.oracle.lease.is_none()
         && plan.oracle.checks.iter().any(|check| check.stage() == Some(Stage::Drain))
     {
@@ -94,13 +94,13 @@ fn fully_recovered(plan: &Plan, execution: &Recorded, since: Nanos) -> Option<Na
     served
 }
 
-/// When the drain last got a message, or found a submission done.
+/// When a client last received a message or found a submitted job done, at `since` or later.
 pub(super) fn last_work(execution: &Execution, since: Nanos) -> Option<Nanos> {
     let is_work = |event: &&Event| !matches!(event.value, Value::Nil | Value::Bool(false));
     successes_since(execution, since).rfind(is_work).map(|event| Nanos(event.time.0))
 }
 
-/// The overtime after which a similar plan has probably shown a violation that this execution showed at a time.
+/// How long a similar plan should wait after its faults to show the violation that this execution showed at `seen`.
 pub fn overtime_to_show(
     plan: &Plan,
     violated: Option<Property>,

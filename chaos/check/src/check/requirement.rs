@@ -1,4 +1,4 @@
-//! What a target must be for a property to have evidence.
+//! What a target must offer so that a property can be checked on it.
 
 use super::Property;
 use chaos_checker::transactions::Level;
@@ -6,9 +6,9 @@ use chaos_checker::transactions::Level;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Requirement {
     None,
-    /// Its clients use one of these APIs.
+    /// The target's clients must use one of these APIs.
     Api(&'static [&'static str]),
-    /// It is a protocol in Rust, because no other node reports the state that the property reads.
+    /// The target must be a protocol in Rust, because no other node reports the state that the property reads.
     Protocol,
 }
 
@@ -38,7 +38,7 @@ impl Requirement {
         })
     }
 
-    /// Whether a user's program can have the property, for the manual.
+    /// Says whether the property can be checked on a user's program, as a cell of a table in the manual.
     pub fn for_programs(self) -> String {
         match self {
             Requirement::None => "yes".to_owned(),

@@ -16,7 +16,7 @@ const CONFIGURATIONS: usize = 100_000;
 
 /// A property that an unfinished execution already violates, regardless of what happens in the rest of the run.
 pub fn final_violation(plan: &Plan, mut so_far: Recorded) -> Option<Property> {
-    // Assume that each applied fault took effect: effects are recorded only at the end, and one may excuse a lost write.
+    // Assume that each applied fault took effect: effects are recorded only at the end, and may make a loss legal.
     for fault in so_far.faults.iter_mut().filter(|fault| fault.applied.is_some()) {
         fault.effect.get_or_insert_default();
     }

@@ -35,7 +35,7 @@ pub(crate) enum TimeLimit {
     Leadership,
     /// The timeout of the script step that failed.
     Step,
-    /// The tolerance for which the logs of two nodes may both claim leadership.
+    /// How long the logs of two nodes may both claim leadership without a violation.
     Overlap,
     /// The workload's `settle` time, at whose end the state is read. Lag delays that read, so it makes a pass unreliable too.
     Settle,
@@ -85,7 +85,7 @@ pub(super) fn deadline(plan: &Plan, execution: &Recorded) -> Deadline {
     Deadline { waited_until, stalled: Note::stalled(execution).unwrap_or_default() }
 }
 
-/// The time at which the driver advanced the wall clock to end a long wait, and the stage that it was waiting for.
+/// When the driver advanced the wall clock to end a long wait after the faults, and what it was waiting for.
 struct DateJump {
     time: Nanos,
     stage: Stage,
@@ -113,7 +113,7 @@ impl DateJump {
     }
 }
 
-/// The stage of a run that waits for this kind of violation to go away. `None` if no wait can resolve it.
+/// The wait after the faults during which this kind of violation may go away. `None` if no wait can resolve it.
 pub(super) fn awaited_in(property: Property, flaw: &str) -> Option<Stage> {
     let check = Check::of(property);
     if flaw == LOST_COMMIT && property.name().parse().ok() != Some(Level::StrictSerializable) {
@@ -160,7 +160,7 @@ fn doubt<'a>(
 ) -> Option<Reason<'a>> {
     let (check, execution) = (Check::of(property), run.execution);
     let error = execution.trouble.as_deref().map(Reason::CutShort);
-    // An overloaded host does not excuse a failure that persisted through the maximum wait.
+    // Lag on the host cannot explain a failure that persisted through the maximum wait.
     let has_waited = || check.stage.is_some() && has_waited_in_vain(plan, execution);
     let is_overloaded = |evidence| {
         execution.lag > Nanos::ZERO
@@ -235,7 +235,7 @@ impl TimeLimit {
             (TimeLimit::Leadership, _) => late(failover),
             (TimeLimit::Step, _) => matches!(&execution.script,
                 Some(ScriptEnd::Failed(step)) if late(step.time.saturating_sub(step.entered))),
-            // Only an overlap found in logs (two facts) depends on lag. One that clients observed has three facts.
+            // Only an overlap of leaders in logs (two facts) depends on lag. One that clients saw has three facts.
             (TimeLimit::Overlap, Some(evidence)) => {
                 match (&evidence.facts[..], plan.target.server()) {
                     ([from, to], Some(server)) => {

@@ -34,8 +34,8 @@ impl Case {
         }
     }
 
-    /// A violated property that also has an unknown verdict on another flaw, with the reason, if all failures may be accepted
-    /// findings. Accepting one flaw must not make such a property pass.
+    /// A property that is violated in one way and undecided in another, with the reason, if all failures may be known
+    /// bugs that the workload accepts. Accepting the violation must not make the undecided part pass.
     fn doubt_behind_acceptance(&self, accepted: &BTreeSet<Id>) -> Option<(Property, String)> {
         if self.is_new(accepted) {
             return None;
@@ -91,7 +91,7 @@ impl Case {
         self.open().any(|failure| !failure.id.is_covered_by(accepted))
     }
 
-    /// Makes these properties unknown, because a control has shown that their violations prove nothing.
+    /// Makes these properties unknown, for example because a re-execution showed that the test itself violated them.
     pub fn doubting(
         mut self,
         properties: &[Property],

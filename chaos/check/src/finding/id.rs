@@ -81,17 +81,17 @@ impl Id {
         self.symptom.strip_prefix(Property::LINEARIZABLE.name())?.strip_prefix('/')
     }
 
-    /// The number of fault classes that the finding needs.
+    /// The number of fault classes that are needed to reproduce the finding.
     pub fn size(&self) -> usize {
         self.needs.len()
     }
 
-    /// Whether `other` needs every fault class that this id needs.
+    /// Whether the fault classes in this id are a subset of those in `other`.
     pub fn needs_no_more_than(&self, other: &Id) -> bool {
         self.needs.is_subset(&other.needs)
     }
 
-    /// Whether a failure with the id `suspected` may be this finding: it has the same symptom, and all faults that this one needs.
+    /// Whether a failure with the id `suspected` may be this finding: same symptom, and at least this id's faults.
     pub fn covers(&self, suspected: &Id) -> bool {
         self.symptom == suspected.symptom && self.needs_no_more_than(suspected)
     }

@@ -50,7 +50,7 @@ pub struct Failure {
     /// A less specific symptom that also covers this failure, such as the parent of a subtest.
     #[serde(default, rename = "former", skip_serializing_if = "Option::is_none")]
     pub wider: Option<Id>,
-    /// The specific id, if `id` was replaced by the less specific one because the workload accepts only that.
+    /// The original id, if `id` was replaced by a less specific id because the workload accepts only that.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub narrower: Option<Id>,
     /// Whether the failure is a crash whose message has too little detail to distinguish it from other crashes.
@@ -146,7 +146,7 @@ pub fn failures(
         let onset = if is_outage { hung_before_faults(execution, &timeline) } else { None };
         let suspects = classifier.suspects(execution, onset.or(symptom.violation.time));
         let mut failure = Failure::new(symptom);
-        // The id of a user-written script lists no faults: its steps are one scenario, from which no trial can remove a fault.
+        // The id of a user-written script lists no faults, because no re-execution can remove one of its steps.
         if !plan.has_written_steps() {
             failure.id.needs = suspects.iter().flat_map(|fault| classifier.of(fault)).collect();
         }

@@ -90,7 +90,7 @@ impl Need {
     }
 }
 
-/// The needs that no other need in the set implies. For example, a restart is dropped if the set has a power cut.
+/// The fault classes that no other class in the set implies. For example, a power cut makes a restart redundant.
 pub fn strongest(needs: &Needs) -> Needs {
     needs - &needs.iter().filter_map(Need::implied).collect()
 }
@@ -101,7 +101,7 @@ pub fn without(suspects: &Needs, findings: &[&Id]) -> Needs {
     suspects.iter().filter(|need| need.with_implied().is_disjoint(&removed)).cloned().collect()
 }
 
-/// The fault classes of a failure minus those needed by the `findings` that it may be. `None` if no other fault remains.
+/// A failure's fault classes without those that reproduce the known `findings` it may be. `None` if none remain.
 pub fn unexplained(failure: &Id, findings: &BTreeSet<Id>) -> Option<Needs> {
     let covering: Vec<&Id> = findings.iter().filter(|finding| finding.covers(failure)).collect();
     if covering.iter().any(|finding| finding.needs.is_empty()) {

@@ -16,7 +16,7 @@ pub enum Signature {
         /// If set, an unclassified anomaly does not match, because the system is known to have several different anomalies.
         needs_proof: bool,
     },
-    /// Matches by property and flaw, for a failure that has no finding id.
+    /// Matches by the property and the kind of violation, for a failure that has no finding id.
     Kind(ViolationKind),
 }
 
@@ -60,8 +60,8 @@ impl Signature {
         matches!(self, Signature::Symptom { id, .. } if id.is_sibling_of(&failure.id))
     }
 
-    /// Whether a failure that does not match may be the same bug in a new form. A store that now keeps its acknowledged
-    /// writes is fixed, even if it still loses others.
+    /// Whether a failure that does not match may be the same bug in a new form. A bug that lost acknowledged writes
+    /// counts as fixed if the store loses only unacknowledged writes.
     pub fn may_have_become(&self, failure: &Failure) -> bool {
         let is_loss = matches!(self, Signature::Symptom { id, .. } if id.loses_write());
         failure.property() == self.property() && !(is_loss && failure.id.loses_unacknowledged())

@@ -116,8 +116,8 @@ pub(super) fn node(plan: &Plan, node: NodeId) -> String {
     if name == node.to_string() { name } else { format!("`{name}`") }
 }
 
-/// The part of a title that names the faults. It describes a specific fault only if no other suspect has the same class. If a node
-/// crashed during an outage, outages that had ended by `time` are ignored.
+/// The part of a title that names the faults. It describes a specific fault only if no other fault in `suspects` has
+/// the same class. If a node crashed during an outage, outages that had ended by `time` are ignored.
 pub(super) fn trigger(
     classifier: &Classifier<'_>,
     suspects: &[&FaultRecord],

@@ -113,7 +113,7 @@ impl Symptom {
     }
 }
 
-/// The distinct symptoms of a run, in order of time. The flaws of one property are in order of severity.
+/// The distinct symptoms of a run, in order of time. Several kinds of violation of one property are listed worst first.
 pub(super) fn symptoms(plan: &Plan, execution: &Recorded, outcomes: &[Outcome]) -> Vec<Symptom> {
     let mut all = Vec::new();
     for outcome in outcomes {
@@ -295,8 +295,8 @@ fn anomalies(first: &Violation, plan: &Plan, execution: &Execution) -> Vec<Sympt
     all
 }
 
-/// The symptoms of a run that lost a commit. An anomaly that the history has even without its final reads is a second symptom,
-/// unless the loss can explain it; then it becomes the `wider` id of the loss.
+/// The symptoms of a run that lost a committed transaction. If the history has an anomaly even without its final reads,
+/// that is a second symptom, or the `wider` (less specific) id of the loss if the loss can explain it.
 fn lost_commit(first: &Violation, plan: &Plan, execution: &Recorded) -> Vec<Symptom> {
     let (mut lost, mut earlier) = (Symptom::plain(first.clone()), execution.clone());
     let healed = execution.phases.healed.unwrap_or(Nanos::MAX);

@@ -30,38 +30,38 @@ use std::rc::Rc;
 #[derive(Default)]
 pub(super) struct Commands {
     running: BTreeMap<u64, Running>,
-    /// Whether any was killed.
+    /// Whether any command has ended without passing or failing, for example because it was killed.
     has_unfinished: bool,
-    /// The one that ended last.
+    /// The command that ended last.
     last: Option<Finished>,
-    /// From the first command on that needs it.
+    /// The network in which `localhost` leads to the nodes. It is created for the first command that needs it.
     localhost: Option<Localhost>,
-    /// What the suite did before the faults.
+    /// The results of the project's test suite before the faults.
     baseline: Option<SuiteBaseline>,
     count: u64,
-    /// The test of `chaos test` that began last, and whether it was shown.
+    /// The test that began last under `chaos test`, and whether the progress display has been given its name.
     latest_test: Option<String>,
     is_latest_shown: bool,
 }
 
 pub(super) struct SuiteBaseline {
-    /// The tests that passed twice, as far as the runner names those.
+    /// The tests that passed in the executions before the faults, if the test runner names its tests.
     pub(super) passed: BTreeSet<String>,
-    /// Those that failed at least once.
+    /// The tests that failed at least once before the faults. They need not pass afterwards.
     pub(super) excluded: BTreeSet<String>,
-    /// The longer of the two executions.
+    /// The duration of the longer of the suite's two executions before the faults.
     pub(super) took: Nanos,
 }
 
 impl SuiteBaseline {
-    /// How long a later execution may take.
+    /// The time limit for later executions of the suite.
     fn limit(&self) -> Nanos {
         self.took * 3 + Nanos::from_secs(30)
     }
 }
 
 impl Commands {
-    /// The error says why the command does not run.
+    /// Starts a test command, as an operation of `client` if one is given. The error says why it did not start.
     pub(super) fn start(
         &mut self,
         context: &mut Context,
@@ -70,7 +70,7 @@ impl Commands {
         env: &BTreeMap<String, String>,
         client: Option<usize>,
     ) -> Result<(), String> {
-        // A suite that began before the faults becomes the client's first operation.
+        // If the suite was already started before the faults, that execution becomes the client's first operation.
         let mut running = self.running.values_mut();
         if let Some(early) = running.find(|it| it.command.kind == CommandKind::Suite) {
             early.client = client;
@@ -112,7 +112,7 @@ impl Commands {
             Kind::Driver => site.arena.spawn_client(&process),
             _ => site.arena.spawn(node, &process),
         };
-        // A missing interpreter would otherwise only shorten the list of commands.
+        // Make the run inconclusive. Otherwise a missing interpreter would silently leave this command untested.
         let mut process =
             spawned.map_err(failed).inspect_err(|why| context.inconclusive(why.clone()))?;
         context.follow(&mut process, Source::Command(id)).map_err(failed)?;
@@ -126,7 +126,7 @@ impl Commands {
             _ => site.spec.sessions.timeouts.operation,
         };
         if site.spec.target.is_test() {
-            // Its ticks become rare.
+            // The periodic poll becomes rare under `chaos test`, so the timeout needs a timer of its own.
             context.after(timeout + Nanos::from_millis(1), Timer::Commands);
         }
         let mut running = Running::new(
@@ -180,7 +180,7 @@ impl Commands {
         nodes.within_limits(node)
     }
 
-    /// Notes the commands that are over.
+    /// Enforces the time limits of running commands, and records the result of each command that has ended.
     pub(super) fn poll(&mut self, context: &mut Context, nodes: &mut Nodes) {
         let now = context.now();
         let running = self.running.iter_mut();
@@ -203,7 +203,7 @@ impl Commands {
             }
             self.has_unfinished |= !has_finished;
             let tests = finished.tests.iter().cloned().map(Note::Test);
-            // Assertions show that it has tested something.
+            // Warn that only the exit code was checked, unless an Antithesis SDK shows that the command tests.
             let is_unreported = finished.is_unreported && !context.assertions.has_sdk();
             let warning = is_unreported.then_some(Note::Diagnostic(Diagnostic::ExitCodeOnly));
             let notes = tests.chain([Note::Command(finished.end.clone())]);
@@ -214,13 +214,12 @@ impl Commands {
         }
     }
 
-    /// The output of a command has ended.
+    /// Notes that a command has closed its output, and schedules a check for its exit.
     pub(super) fn closed(&mut self, context: &mut Context, id: u64) {
         self.running.entry(id).and_modify(|running| running.is_closed = true);
         context.after(Nanos::from_millis(1), Timer::Commands);
     }
 
-    /// Kills the commands that still run.
     pub(super) fn interrupt(&mut self) {
         self.running.values_mut().for_each(Running::interrupt);
     }
@@ -257,7 +256,7 @@ impl Commands {
     }
 }
 
-/// Gives a test the permissions of the user, and those of the `own` directories that exist.
+/// Makes a test command run as the user who started chaos, and lets that user write in the `own` directories.
 fn run_as_caller(process: &mut NodeCommand, site: &Site, own: [&Path; 2]) -> io::Result<()> {
     process.user = User::Caller;
     let mut existing = own.into_iter().filter(|directory| directory.exists());
@@ -276,7 +275,7 @@ fn add_variables(
         false => antithesis::directory(place),
     };
     let env = antithesis::environment(&output, Writer::Command).into_iter().chain(env.clone());
-    // Reporters are files of the host, so pytest in a container names its tests in its text.
+    // Our pytest plugin is a file of the host, so pytest in a container must print the outcome of each test instead.
     let names_tests = if is_contained { ("PYTEST_ADDOPTS", "-rfEps") } else { (REPORTERS, "1") };
     process.env.extend(
         (command.kind == CommandKind::Suite).then(|| (names_tests.0.into(), names_tests.1.into())),
@@ -284,7 +283,7 @@ fn add_variables(
     process.env.extend(env.map(|(name, value)| (name.into(), value.into())));
 }
 
-/// The user's pattern for the reports of a command that is about to start, and where chaos finds them.
+/// The user's glob for the JUnit XML reports of a command that is about to start, and where chaos finds them.
 fn named_reports(
     context: &Context,
     nodes: &Nodes,
@@ -298,7 +297,7 @@ fn named_reports(
     let path = if let Some(node) = command.node
         && let Some(directory) = context.launcher.working_directory(node)
     {
-        // The leader is chaos itself. If the container has just died, the path leads nowhere.
+        // The node's top process belongs to chaos, so use its child's root. If the container died, no file is found.
         let first = nodes[node].leaders().into_iter().flat_map(children).next().unwrap_or(0);
         format!("/proc/{first}/root/{}", directory.join(pattern).display()).into()
     } else {
@@ -307,13 +306,13 @@ fn named_reports(
     Some((pattern.to_owned(), NamedReports::new(path)))
 }
 
-/// Other commands are in the network of the clients, where they reach all nodes by their addresses.
+/// Whether a command must reach the nodes through `localhost`. Other commands use the nodes' own addresses.
 fn needs_localhost(site: &Site, command: &TestCommand) -> bool {
     let is_compose = site.spec.target.server().is_some_and(|it| it.compose.is_some());
     command.kind == CommandKind::Suite || (command.kind == CommandKind::Setup && is_compose)
 }
 
-/// The ports that a Compose project publishes. A server without those has the port of each role.
+/// Maps ports on `localhost` to nodes: the ports that a Compose project publishes, or else the port of each role.
 fn published(site: &Site) -> BTreeMap<u16, SocketAddr> {
     let server = site.spec.target.server();
     let compose = server.and_then(|it| it.compose.as_ref());

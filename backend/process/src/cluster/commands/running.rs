@@ -20,27 +20,26 @@ use std::os::unix::process::ExitStatusExt;
 use std::process::ExitStatus;
 use std::rc::Rc;
 
-/// The end of the output that a failure shows.
+/// How many of a command's last output lines are shown with its failure.
 const LAST_LINES: usize = 40;
 const LONGEST_LINE: usize = 300;
-/// A step of `setup` may capture a token from a line.
+/// Lines of `setup` commands are kept longer, because a step may capture a token from its output.
 const LONGEST_LINE_OF_SETUP: usize = 16 << 10;
-/// How long a daemon that it started may keep its output open.
+/// How long chaos waits for the output of an exited command to close. A daemon that it started may keep it open.
 const LINGER: Nanos = Nanos::from_secs(1);
 /// The exit codes of a shell that cannot start a program.
 const UNSTARTED: [i32; 3] = [NOT_STARTED as i32, 126, 127];
 /// The exit codes of a runner that found no test: nextest has 4, and pytest and unittest have 5.
 const NO_TESTS: [i32; 3] = [0, 4, 5];
-/// Programs that exit with 0 whatever they read.
+/// Programs that exit with 0 whatever they read, and so hide a failure when they end a pipeline.
 const FILTERS: [&str; 4] = ["tee", "cat", "head", "tail"];
 
-/// A command that is over.
 pub struct Finished {
     pub end: CommandEnd,
     pub tests: Vec<TestResult>,
     /// Why tests failed, by name, as far as that is known.
     pub reasons: BTreeMap<String, String>,
-    /// The end of its output.
+    /// The last lines of the command's output.
     pub output: String,
     /// Whether it is a test or a suite that passed, although no runner reported a test.
     pub is_unreported: bool,
@@ -49,12 +48,12 @@ pub struct Finished {
 pub(super) struct Running {
     pub(super) command: TestCommand,
     pub(super) client: Option<usize>,
-    /// The start of its container, if it is in one.
+    /// If the command runs in a container: the number of that container's start, which shows a later restart.
     pub(super) start: Option<u32>,
-    /// Whether its output has ended.
+    /// Whether the command has closed its output.
     pub(super) is_closed: bool,
     pub(super) reporters: Option<Reporters>,
-    /// Whether it is known to name each test that it runs.
+    /// Whether the command is known to print the name of each test that it runs.
     pub(super) is_verbose: bool,
     process: Rc<NodeProcess>,
     reports: Option<NamedReports>,
@@ -62,7 +61,7 @@ pub(super) struct Running {
     exited: Option<Nanos>,
     stop: Option<Stop>,
     tail: VecDeque<String>,
-    /// For `chaos test` and suites.
+    /// Parses test results from the output. Only `chaos test` and a project's test suite have a scanner.
     scanner: Option<TestScanner>,
 }
 
@@ -99,19 +98,19 @@ impl Running {
         }
     }
 
-    /// Takes its results from these reports, which the user has named by `pattern`.
+    /// Makes the command's test results come from the JUnit XML reports that the user has named by `pattern`.
     pub(super) fn expect_reports(&mut self, pattern: &str, reports: NamedReports) {
         let scanner = TestScanner::with_reports(pattern).for_script(&self.command.argv.join(" "));
         (self.scanner, self.reports) = (Some(scanner), Some(reports));
     }
 
-    /// What its lines begin with in the log of its node.
+    /// The prefix of the command's lines in the log of its node. It is empty under `chaos test`.
     pub(super) fn prefix(&self) -> String {
         let is_alone = self.scanner.is_some() && self.command.kind != CommandKind::Suite;
         if is_alone { String::new() } else { self.command.log_prefix() }
     }
 
-    /// A line of its output as people read it.
+    /// A line of the command's output as it is logged, without the framing that test runners add for machines.
     pub(super) fn logged<'a>(&self, line: &'a [u8]) -> Cow<'a, [u8]> {
         if self.scanner.is_some() { without_framing(line) } else { line.into() }
     }
@@ -127,7 +126,7 @@ impl Running {
             let longest = if is_setup { LONGEST_LINE_OF_SETUP } else { LONGEST_LINE };
             self.tail.push_back(shortened(logged.trim_end(), longest).into_owned());
         }
-        // What follows a timeout is its consequence.
+        // Once chaos has stopped the command, further failures are a result of that, so they are not parsed.
         if let (Some(scanner), None) = (&mut self.scanner, self.stop) {
             scanner.line(&String::from_utf8_lossy(line));
         }
@@ -144,13 +143,13 @@ impl Running {
         }
     }
 
-    /// Its status, once it has exited and its output is read.
+    /// Enforces the time limit. Returns the exit status once the command has exited and its output is read.
     pub(super) fn poll(&mut self, now: Nanos) -> Option<ExitStatus> {
         if self.limit.enforce(now, &self.process) {
             self.stop.get_or_insert(Stop::Timeout);
         }
         let status = self.process.try_wait()?;
-        // A container that dies takes its commands with it, and its own exit shows a moment later.
+        // A dying container kills its commands. Wait until its own exit shows, so that the command is not blamed.
         let is_orphan =
             self.start.is_some() && self.stop.is_none() && status.signal() == Some(libc::SIGKILL);
         ((self.is_closed && !is_orphan) || now > *self.exited.get_or_insert(now) + LINGER)
@@ -221,7 +220,7 @@ impl Running {
         Finished { end, tests, reasons, output: self.output(), is_unreported }
     }
 
-    /// Why its exit is neither a pass nor a failure.
+    /// Why the command's exit is inconclusive, if it counts as neither a pass nor a failure.
     fn doubt(&self, status: ExitStatus) -> Option<String> {
         let (name, limit) = (&self.command.name, self.limit.length);
         let is_unstarted = status.code().is_some_and(|code| UNSTARTED.contains(&code));
@@ -259,7 +258,7 @@ impl Running {
         }
     }
 
-    /// Why the test of a diagnosis has failed.
+    /// Why the test that `diagnosis` names has failed.
     fn reason(&self, diagnosis: &Diagnosis, status: ExitStatus) -> Option<String> {
         let message = diagnosis.message.clone();
         match (diagnosis.is_unfinished, &self.stop) {
@@ -304,12 +303,12 @@ impl Running {
         self.tail.iter().map(String::as_str).collect::<Vec<_>>().join("\n")
     }
 
-    /// The end of a sentence about its failure.
+    /// A colon and the likeliest error message of the command, to append to a sentence about its failure.
     fn cause(&self, message: Option<String>) -> String {
         let output = self.output();
         let reported = message.or_else(|| Some(Report::all(&output).last()?.headline()));
         let last = || self.tail.iter().rfind(|line| !line.is_empty()).cloned();
-        // A usage message or a summary often follows the error.
+        // Prefer a line with `error:` to the last line, which is often a usage message or a summary.
         let is_sought = matches!(self.command.kind, CommandKind::Suite | CommandKind::Setup);
         let error = || {
             self.tail.iter().rfind(|it| is_sought && it.to_lowercase().contains("error:")).cloned()
@@ -323,7 +322,7 @@ fn is_signal(status: ExitStatus) -> bool {
     status.code().is_none_or(|code| (129..160).contains(&code))
 }
 
-/// The summaries of the hangs, exits and unnamed failures after the first failure. Each has the kind that it would have alone.
+/// The hangs, exits and unnamed failures after a command's first failure: a summary for each, by its kind of failure.
 fn further_failures(
     diagnosis: &Diagnosis,
     status: ExitStatus,
@@ -338,7 +337,7 @@ fn further_failures(
         };
         all.insert(kind, format!("{name} {}", ending(test, timeout)));
     }
-    // The number is part of the kind, so that an acceptance of these failures covers no further one.
+    // The count is part of the key, so that a user who accepts these failures still hears of an additional one.
     if diagnosis.unnamed_failures > 0 {
         let failures = count(diagnosis.unnamed_failures as u64, "unnamed failure");
         let summary =
@@ -366,7 +365,7 @@ fn ending(test: &Unfinished, timeout: Option<Nanos>) -> String {
     }
 }
 
-/// The filter that a shell command ends with, and whose exit code is thus the command's.
+/// The program, such as `tee`, that ends a script's last pipeline and so hides the exit code of the tests.
 fn last_filter(script: &str) -> Option<&str> {
     let (before, last) = script.trim_end().trim_end_matches(['\'', '"', ';']).rsplit_once('|')?;
     let is_last = !last.contains([';', '\n', ')', '`']) && !last.contains("&&");

@@ -6,10 +6,10 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use std::fs;
 
-/// The kernel of exact runs has these: see `backend/kernel/events.c`.
+/// Parameters of the deterministic mode's kernel: see `backend/kernel/events.c`. Other kernels lack them.
 const DELAYED: &str = "/sys/module/chaos_events/parameters/delayed";
 const HANG: &str = "/sys/module/chaos_events/parameters/hang";
-/// How long a runtime may take to print its stacks.
+/// How long a runtime that has timed out may take to print its stack traces before it is killed.
 const GRACE: Nanos = Nanos::from_secs(1);
 
 pub(super) struct TimeLimit {
@@ -36,15 +36,15 @@ impl TimeLimit {
         self.kill_at.is_some()
     }
 
-    /// A test does not pay for injected delays. But one that hangs may be delayed all the time.
+    /// Injected scheduling delays extend a test's limit, but only up to a cap: a hung test may be delayed for ever.
     fn is_over(&self, now: Nanos) -> bool {
         let (end, most) = (self.began + self.length, self.length * 3 + Nanos::from_secs(10));
         now >= end && (!self.is_test || now >= end + delayed().min(most))
     }
 }
 
-/// The kernel of exact runs records native stacks. Go and Java print their own on SIGQUIT, and Python's `faulthandler`
-/// on SIGABRT. Returns whether a process got a signal.
+/// Requests stack traces of a hung command, and returns whether a process got a signal. The deterministic kernel
+/// records native stacks. Go and Java print their own on SIGQUIT, and Python's `faulthandler` on SIGABRT.
 fn request_stacks(process: &NodeProcess) -> bool {
     let _ = fs::write(HANG, "1");
     let ask = |pid: i32| {

@@ -1,4 +1,4 @@
-//! Collects what the [SDKs](crate::antithesis) in a cluster report.
+//! Collects the assertions and requests that the [Antithesis SDKs](crate::antithesis) in a cluster report.
 
 use crate::antithesis::quiet::QuietRequests;
 use crate::antithesis::record::Record;
@@ -10,23 +10,23 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::os::unix::fs::symlink;
 use std::{fs, io};
 
-/// Different assertions in a run.
+/// The maximum number of distinct assertions in a run.
 const MOST: usize = 10_000;
 
 #[derive(Default)]
 pub struct Assertions {
-    /// n1 first. Only the user's own programs have them.
+    /// The directories to which each node's SDK writes, n1 first. Empty unless the target is a user's server.
     inboxes: Vec<Inbox>,
-    /// Only in exact runs, where system calls are expensive. A host allows each user few inotify instances.
+    /// Spares deterministic runs costly polls until an SDK writes. Real time lacks it: inotify instances are scarce.
     pub(super) first_write: Option<FirstWrite>,
     declared: BTreeMap<(String, AssertionKind), Assertion>,
-    /// Those that were true, or false.
+    /// The assertions that have been evaluated, each with a result that it has had.
     evaluated: BTreeSet<(String, AssertionKind, bool)>,
     has_sdk: bool,
     /// How many evaluations each node has reported.
     evaluations: BTreeMap<NodeId, u64>,
     is_set_up: bool,
-    /// The new requests for quiet periods, with their lengths.
+    /// The new requests of nodes for a period without faults, with the length of that period.
     pub(super) quiet: Vec<(NodeId, Nanos)>,
     pub requests: BTreeMap<NodeId, QuietRequests>,
 }
@@ -37,7 +37,7 @@ impl Assertions {
         let inboxes = places
             .map(|place| Inbox::create(antithesis::directory(place))?.with_own_files())
             .collect::<io::Result<Vec<_>>>()?;
-        // The library's path for a program that has cleared its environment. A guest has only this cluster.
+        // A program that clears its environment writes to a fixed path. A deterministic run has that path to itself.
         if site.world.is_deterministic()
             && fs::exists(LIBRARY_PATH)?
             && let Some(first) = site.places.first()
@@ -50,12 +50,12 @@ impl Assertions {
         Ok(Assertions { inboxes, first_write, ..Assertions::default() })
     }
 
-    /// False while no program has written anything. It may lag, so a read that must be complete does not ask.
+    /// Whether an SDK may have written anything. The answer may lag, so a read that must be complete ignores it.
     pub fn needs_polling(&self) -> bool {
         self.first_write.as_ref().is_none_or(FirstWrite::has_happened)
     }
 
-    /// Adds the first true and the first false of each assertion to `hits`. The error says why some may be missing.
+    /// Adds each assertion's first true and first false evaluation to `hits`. The error says why some may be missing.
     pub(super) fn read(&mut self, hits: &mut Vec<(NodeId, Hit)>) -> Result<(), String> {
         let mut result = Ok(());
         for (node, index) in (1..).map(NodeId).zip(0..self.inboxes.len()) {
@@ -98,7 +98,7 @@ impl Assertions {
         hit.filter(|hit| self.evaluated.insert((message, kind, hit.holds)))
     }
 
-    /// The driver has had its turn since the last read, so the quiet periods have begun.
+    /// Confirms to programs that the faults have stopped as they asked. The driver must have seen their requests.
     pub fn acknowledge(&mut self) {
         self.inboxes.iter_mut().for_each(Inbox::acknowledge);
     }
@@ -107,7 +107,7 @@ impl Assertions {
         self.requests.values_mut().for_each(QuietRequests::end_setup);
     }
 
-    /// Whether any program has written a record.
+    /// Whether any program has used an Antithesis SDK for more than a request to stop the faults.
     pub fn has_sdk(&self) -> bool {
         self.has_sdk
     }
@@ -125,7 +125,7 @@ impl Assertions {
         self.declared.values().cloned().collect()
     }
 
-    /// A test command has exited, and its records were read.
+    /// Deletes the assertion files of a node's test commands that have exited. Their records must have been read.
     pub fn forget_commands(&mut self, node: NodeId) {
         if let Some(inbox) = self.inboxes.get_mut(usize::from(node.0) - 1) {
             inbox.remove_finished();

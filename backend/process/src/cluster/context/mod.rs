@@ -18,7 +18,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 pub struct Context {
-    /// Before the site, which removes the directories of their mounts.
+    /// This field must be dropped before `site`, which removes the directories that its mounts use.
     pub assertions: Assertions,
     pub site: Rc<Site>,
     pub launcher: Arc<dyn Launcher>,
@@ -46,11 +46,11 @@ impl Context {
         self.events.set(now, now + time, timer);
     }
 
-    /// Ticks become rare in an exact run, so an exit must wake the tester. The end of its output may not, because a child
-    /// can keep that open.
+    /// Makes the exit of a process wake chaos in a deterministic run, where periodic checks become rare. The end of the
+    /// process's output is no substitute, because a child can keep the output open.
     pub fn watch_exit(&mut self, pid: i32) {
         if self.site.world.is_deterministic() {
-            // It fails if the process is gone, which the next tick notices.
+            // This fails if the process is already gone, which the next periodic check notices.
             let _ = self.events.watch(Watched::Exit(pid), &|| Ok(PidFd::open(pid)?.into()));
         }
     }
@@ -62,13 +62,12 @@ impl Context {
         self.events.read(output, process.take_terminal(), source)
     }
 
-    /// Adds to the trace what has no part in the course of the run.
+    /// Adds an observation to the trace, without passing it to the driver.
     pub fn note(&mut self, node: NodeId, observation: Observation) {
         let time = self.now();
         self.recorder.observe(Traced { time, node, clock: time, observation });
     }
 
-    /// Adds to the facts of the run.
     pub fn record(&mut self, node: NodeId, payload: impl Into<Payload>) {
         self.recorder.record(self.now(), node, payload.into());
     }

@@ -1,4 +1,4 @@
-//! The wrong clocks of a cluster's nodes: see [`Clocks`].
+//! Injects clock faults (drift, jumps and strobing) into the nodes of a cluster: see [`Clocks`].
 
 use crate::Clocks;
 use chaos_node::{Nanos, NodeId};
@@ -41,7 +41,7 @@ impl ClockFaults {
         self.note(fault, node, reached);
     }
 
-    /// Changes the rate of a strobing clock, and reaches new processes.
+    /// Switches a strobing clock between fast and slow, or else skews the clocks of the node's new processes.
     pub(super) fn tend(&mut self, fault: usize, node: NodeId, processes: &[i32]) {
         let Some(wrong) = self.clocks.get_mut(&node) else { return };
         let reached = match wrong.troubles.turn(fault) {
@@ -51,7 +51,7 @@ impl ClockFaults {
         self.note(fault, node, reached);
     }
 
-    /// A node has started. Its clocks are as wrong as before.
+    /// Applies a node's active clock faults to its new processes after a restart.
     pub(super) fn started(&self, node: NodeId, processes: impl FnOnce() -> Vec<i32>) {
         if let Some(wrong) = self.clocks.get(&node).filter(|wrong| !wrong.troubles.is_empty()) {
             let _ = wrong.clocks.tend(&processes());
@@ -61,7 +61,7 @@ impl ClockFaults {
     pub(super) fn lift(&mut self, fault: usize, processes: impl Fn(NodeId) -> Vec<i32>) {
         for (node, wrong) in &mut self.clocks {
             if wrong.troubles.lift(fault) {
-                // A process that cannot be changed has exited.
+                // An error means that the process has exited, so it is ignored.
                 let _ = wrong.change(Nanos::ZERO, &processes(*node));
             }
         }
@@ -77,7 +77,7 @@ impl ClockFaults {
 }
 
 impl WrongClocks {
-    /// Makes the clocks as wrong as their troubles say. Returns how many processes it reached.
+    /// Applies the active clock faults, or restores the true time if none is left. Returns how many processes changed.
     fn change(&mut self, leap: Nanos, processes: &[i32]) -> io::Result<usize> {
         match self.troubles.is_empty() {
             true => self.clocks.correct(processes),

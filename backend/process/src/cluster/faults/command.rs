@@ -1,4 +1,4 @@
-//! The commands of the fault `command`.
+//! Runs the user's shell commands that inject and heal the fault `command`.
 
 use crate::cluster::nodes::Node;
 use crate::launcher::{Launcher, Site, on_host};
@@ -12,14 +12,14 @@ use std::fs::File;
 use std::io::Read;
 use std::process::ExitStatus;
 
-/// The least time between two attempts to heal.
+/// The minimum time between two attempts of a `heal` command.
 const PAUSE: Nanos = Nanos::from_millis(250);
 /// Bytes of output that are read at a time.
 const CHUNK: u64 = 1 << 20;
 /// Lines of output that are searched for an error message.
 const LAST_LINES: usize = 200;
 
-/// One stage of a fault for one node.
+/// The execution of a fault's `run` command or of its `heal` command, for one node.
 pub(super) struct FaultCommand {
     pub(super) fault: usize,
     pub(super) node: NodeId,
@@ -37,7 +37,7 @@ pub(super) struct FaultCommand {
 
 pub(super) enum Outcome {
     Succeeded(Stage),
-    /// With the end of a sentence about it.
+    /// The command failed. The text completes the sentence "it …".
     Failed(String),
     /// The run cannot be checked, for this reason.
     Inconclusive(String),
@@ -69,14 +69,14 @@ impl FaultCommand {
         }
     }
 
-    /// Another fault lasts, which may keep it from healing.
+    /// Restarts the timeout of a `heal` command. It is called while another fault may keep that command from working.
     pub(super) fn renew_deadline(&mut self, now: Nanos) {
         if self.stage == Stage::Heal {
             self.deadline = now + self.command.timeout;
         }
     }
 
-    /// Starts it, or reads its output into the node's log. Returns its outcome once.
+    /// Starts the command, or copies its output to the node's log. Returns `None` until the command has an outcome.
     pub(super) fn poll(
         &mut self,
         site: &Site,
@@ -132,7 +132,7 @@ impl FaultCommand {
         status
     }
 
-    /// A colon and the headline of its last exception or panic, or else its last line. Empty if it printed nothing.
+    /// A colon and the headline of the command's last exception or panic, or else its last line, if it has one.
     fn message(&self) -> String {
         let output = Vec::from_iter(self.output.iter().map(String::as_str)).join("\n");
         let headline = Report::all(&output).last().map(|report| report.headline());

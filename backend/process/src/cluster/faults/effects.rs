@@ -1,4 +1,4 @@
-//! What the faults of a run really did.
+//! Completes the record of each fault with its observed effects, such as dropped frames and lost files.
 
 use super::Faults;
 use crate::Arena;
@@ -13,7 +13,7 @@ use chaos_run::world::Storage;
 use chaos_run::world::troubles::with_effects;
 
 impl Faults {
-    /// Completes the driver's records with what the faults really did.
+    /// Adds the observed effects to the driver's fault records. A fault that only hit dead nodes is not applied.
     pub fn effects(
         &mut self,
         context: &mut Context,
@@ -30,7 +30,7 @@ impl Faults {
         nodes.add_harm(&mut harm);
         for record in &mut records {
             let missed = |at| record.victims.iter().all(|node| self.misses.contains(&(at, *node)));
-            // A finished job has no process to kill, and an upgrade runs it all the same.
+            // An upgrade of a finished job counts as applied although it killed nothing, since it reruns the job.
             let is_job = |node: &NodeId| {
                 nodes[*node].service.as_ref().is_some_and(|service| service.baseline.is_job)
             };
@@ -52,7 +52,7 @@ impl Faults {
             let kills = records.iter_mut().filter(|it| outage(it) == Some(Outage::Killed));
             kills.for_each(|record| what_survived(context, nodes, faults, record));
         }
-        // Stored faults keep the numbers of roles, which only reports replace.
+        // Only Compose services are named here. Nodes with roles stay `n1`, `n2`, … until a report renames them.
         let names =
             Some(context.site.spec.target.names()).filter(Names::are_services).unwrap_or_default();
         for record in &mut records {
@@ -73,7 +73,7 @@ impl Faults {
         records
     }
 
-    /// The driver's records, in which those of the boot replace its placeholders.
+    /// Replaces the driver's placeholder records for faults during the boot with the real records.
     fn with_startup(&self, mut records: Vec<FaultRecord>) -> Vec<FaultRecord> {
         let early = &self.startup;
         records.retain(|record| early.iter().all(|it| it.index != record.index));

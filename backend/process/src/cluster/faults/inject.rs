@@ -21,7 +21,7 @@ use std::time::Duration;
 /// The shortest time after which a strobing clock changes its rate.
 const SHORTEST_TURN: Nanos = Nanos::from_millis(2);
 
-/// The nodes that the cluster must start after an order.
+/// The nodes that the cluster must start after it has injected or healed a fault.
 #[must_use]
 pub enum Restart {
     Nobody,
@@ -31,7 +31,7 @@ pub enum Restart {
 }
 
 impl Faults {
-    /// Executes one order. `decided` is the time at which the driver gave it.
+    /// Executes one order to inject or heal a fault. `decided` is the time at which the driver gave the order.
     pub fn inject(
         &mut self,
         context: &mut Context,

@@ -1,4 +1,4 @@
-//! The faults of a cluster: injects them, keeps up those that last, and records their effects.
+//! The faults of a cluster: injects them, maintains the lasting ones such as slow nodes, and records their effects.
 
 mod clocks;
 mod command;
@@ -20,9 +20,9 @@ use clocks::ClockFaults;
 use command::{FaultCommand, Outcome};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// How long a slow node runs at a time.
+/// How long a slowed node runs between two of its suspensions.
 const SLICE: Nanos = Nanos::from_millis(1);
-/// How often the tester looks after the commands of faults.
+/// How often chaos polls the shell commands of `command` faults.
 const POLL: Nanos = Nanos::from_millis(10);
 
 #[derive(Default)]
@@ -30,17 +30,17 @@ pub(super) struct Faults {
     clocks: ClockFaults,
     harm: BTreeMap<usize, Harm>,
     commands: Vec<FaultCommand>,
-    /// The faults of links and machines that have not been lifted.
+    /// The indexes of the faults of links and machines that have not been healed yet.
     lasting: BTreeSet<usize>,
-    /// What shutdowns and commands did, by fault, and why commands did nothing.
+    /// For each fault and victim, a description of the effect, or of how the fault's command failed.
     outcomes: BTreeMap<usize, Vec<Result<String, String>>>,
     /// Nodes that had already exited when a fault hit them, and when that was.
     misses: Vec<(Nanos, NodeId)>,
     /// The faults that were injected during the boot.
     startup: Vec<FaultRecord>,
-    /// When the fault `idle` is over.
+    /// When the `idle` fault, which only lets time pass, is over.
     idle_until: Nanos,
-    /// The fault that makes a node a new container at its next start.
+    /// For each node whose container is replaced at its next start, the index of that `recreate` fault.
     recreated: BTreeMap<NodeId, usize>,
 }
 
@@ -63,7 +63,7 @@ impl Faults {
         self.idle_until
     }
 
-    /// How the command of a fault has failed for the first of its victims.
+    /// How the shell command of a fault has failed, on the first victim where it did.
     pub(super) fn command_failure(&self, fault: usize) -> Option<&str> {
         self.outcomes
             .get(&fault)?
@@ -72,7 +72,7 @@ impl Faults {
             .map(String::as_str)
     }
 
-    /// Makes a node a new container, if a fault has asked for that.
+    /// Replaces a node's container with a new one, if a `recreate` fault has asked for that.
     pub(super) fn before_start(
         &mut self,
         context: &Context,
@@ -92,12 +92,12 @@ impl Faults {
         self.clocks.started(node.id, || node.processes());
     }
 
-    /// A node has exited because of this fault.
+    /// Counts the exit of a node as an effect of this fault.
     pub(super) fn count_exit(&mut self, fault: usize) {
         self.harm.entry(fault).or_default().ended += 1;
     }
 
-    /// Kills a node, or what is left of it. If it was asked to exit, `outcome` says what became of that.
+    /// Kills a node or its remaining processes. If a fault had asked the node to exit, `outcome` is recorded for it.
     pub(super) fn kill_node(
         &mut self,
         context: &mut Context,
@@ -135,7 +135,7 @@ impl Faults {
         }
     }
 
-    /// Stops a slow node for a step, or lets it run for a slice.
+    /// Suspends a slowed node for `step` if `stops`, or else resumes it for `SLICE`. A timer then does the opposite.
     pub(super) fn slow_down(
         &mut self,
         context: &mut Context,

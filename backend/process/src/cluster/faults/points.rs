@@ -1,4 +1,4 @@
-//! The I/O points of an exact run, through `backend/kernel/points.c`.
+//! Faults at I/O points: `backend/kernel/points.c` stops a node just before a file change or a send.
 
 use crate::cluster::context::{Context, Source};
 use crate::cluster::nodes::Nodes;
@@ -12,7 +12,7 @@ fn has_points(context: &Context) -> bool {
     context.site.world.is_deterministic() && !context.site.spec.target.is_test()
 }
 
-/// The plan's time begins now.
+/// Makes the kernel of a deterministic run watch the nodes' I/O. It is called when the plan begins.
 pub fn watch_points(context: &mut Context, nodes: &Nodes) -> io::Result<()> {
     if !has_points(context) {
         return Ok(());

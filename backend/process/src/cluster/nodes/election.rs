@@ -22,17 +22,17 @@ pub struct Election {
     pub observer: Observer,
     /// The last response to `status` or its error, to explain why no node leads.
     pub last_status: Option<String>,
-    /// For each node that leads by its log alone.
+    /// For each node whose leadership is known only from its log, the processes that may have logged it.
     pub(super) claims: BTreeMap<NodeId, Claimants>,
     pub(super) has_seen_fault: bool,
-    /// Between two polls of a node.
+    /// The time between two `status` requests to a node.
     interval: Rc<Cell<Duration>>,
-    /// A task ends when it is replaced.
+    /// The task that polls each node's `status`. Replacing an entry aborts its task.
     polls: BTreeMap<NodeId, JoinSet<()>>,
 }
 
 impl Election {
-    /// None if the workload describes none.
+    /// Returns `None` if the workload does not say how to recognize a leader.
     pub(super) fn new(context: &Context) -> Option<Election> {
         let server = context.site.spec.target.server().filter(|it| it.reports_leaders())?;
         let place = context.site.places.first()?;
@@ -50,12 +50,12 @@ impl Election {
         })
     }
 
-    /// Polls less often, because minutes of overtime would cost thousands of requests.
+    /// Polls `status` less often, because waiting minutes for a late recovery would cost thousands of requests.
     pub fn slow_down(&self, interval: Duration) {
         self.interval.set(interval.max(INTERVAL));
     }
 
-    /// Forgets what a node believed before this start, and polls its status.
+    /// Forgets the role that a node reported before this start, and begins to poll its `status`.
     pub fn started(&mut self, context: &Context, node: NodeId, start: u32) {
         self.observer.restarted(node);
         self.claims.remove(&node);
@@ -70,7 +70,7 @@ impl Election {
                 sleep(interval.get()).await;
                 let response = timeout(STATUS_TIMEOUT.into(), get(address, &path)).await;
                 let response = response.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()));
-                // It fails only when the cluster is gone, and this task with it.
+                // Sending fails only when the cluster has been dropped, which also aborts this task.
                 let _ = events.send(Event::Status { node, start, response }).await;
             }
         });
@@ -78,7 +78,7 @@ impl Election {
     }
 }
 
-/// An idle connection would block a server with one thread, so each request has its own.
+/// Sends a GET on a new connection, because an idle connection would block a single-threaded server.
 async fn get(address: SocketAddr, path: &str) -> io::Result<Answer> {
     Connection::open(address).await?.send(Method::GET, path, Vec::new()).await
 }

@@ -13,13 +13,13 @@ use chaos_node::{Nanos, NodeId, Observation};
 use chaos_property::Crash;
 
 pub enum Exited {
-    /// A fault asked it to. What it has left behind must still be killed.
+    /// A fault asked the node to exit. Its remaining child processes must still be killed.
     OnRequest { outcome: String },
-    /// With the disk fault that made it exit, if one did.
+    /// The node exited unasked. `culprit` is the disk fault that caused the exit, if any.
     ByItself { culprit: Option<usize> },
 }
 
-/// Starts a node on the files of its last start. Returns how long the next node of a booting cluster waits.
+/// Starts a node on its existing files. Returns how long a booting cluster waits before it starts the next node.
 pub fn launch(context: &mut Context, node: &mut Node, now: Nanos) -> Result<Nanos, String> {
     let site = context.site.clone();
     let id = node.id;
@@ -66,7 +66,7 @@ pub fn launch(context: &mut Context, node: &mut Node, now: Nanos) -> Result<Nano
     Ok(delay)
 }
 
-/// Whether a node has no data, or has not been ready since it had none.
+/// Whether a node starts in its `first_boot` mode: it has no data, or has not been ready since it started empty.
 fn is_first_boot(site: &Site, node: &mut Node) -> bool {
     let Some(server) = site.spec.target.server() else { return false };
     if server.first_boot.is_none() || node.id.0 > site.spec.sessions.nodes {
@@ -79,7 +79,7 @@ fn is_first_boot(site: &Site, node: &mut Node) -> bool {
     is_first
 }
 
-/// Handles the exit of this start. If it still runs, a timer repeats the check after the pause.
+/// Handles the exit of the node's start number `start`. If the node still runs, a timer checks again after `pause`.
 pub fn check_exit(
     context: &mut Context,
     node: &mut Node,
@@ -119,7 +119,7 @@ pub fn check_exit(
         (None, Exit::Done) if node.service.as_ref().is_some_and(|service| service.is_driver) => {
             context.events.announce(News::Driven);
         }
-        // An upgrade has run a job again.
+        // This job had finished during the boot, and an upgrade has run it again. Its exit needs no note.
         (None, Exit::Done)
             if node.service.as_ref().is_some_and(|service| service.baseline.is_job) => {}
         (None, Exit::Done) => {

@@ -1,6 +1,6 @@
-//! Finds nodes that look for a peer in a part of localhost that chaos does not share.
+//! Finds nodes that try to reach a peer at a localhost address or port that chaos does not forward between nodes.
 //!
-//! On one machine they would reach it. So the partition is a limit of chaos, and the run is inconclusive.
+//! On one machine they would reach the peer. So the partition is a limit of chaos, and the run is inconclusive.
 
 use super::{Node, Nodes};
 use crate::launcher::Site;

@@ -1,4 +1,4 @@
-//! The log of a node: its end, the times of its lines, and the lines that an invariant forbids.
+//! The log of a node: its last bytes, the times of its lines, and the lines that an invariant forbids.
 
 use chaos_logs::crash_reports::matching_form;
 use chaos_node::Nanos;
@@ -6,20 +6,20 @@ use chaos_plan::facts::log_times::LogTimes;
 use chaos_plan::plan::ClusterSpec;
 use regex_lite::Regex;
 
-/// How many bytes are kept at least: of a node, and of `chaos test`, whose log is all that its user has.
+/// How many bytes of a log are kept at least. `chaos test` keeps more, because its log is the user's only evidence.
 const MOST: usize = 1 << 20;
 const MOST_OF_TEST: usize = 16 << 20;
-/// What stands in the place of the rest.
+/// The line that replaces the dropped beginning of a log.
 const CUT: &str = "[chaos left out the beginning of this log]\n";
 
 pub struct Log {
     bytes: Vec<u8>,
     most: usize,
-    /// None if it has lines that were not read when they were printed.
+    /// When each line was printed. `None` if some lines were collected only later, so that their times are unknown.
     pub(super) times: Option<LogTimes>,
     /// The patterns of `never_logged` that no line has matched yet.
     patterns: Vec<Regex>,
-    /// The first line that matched each of the others.
+    /// For each `never_logged` pattern that has matched, the first matching line and its time.
     pub(super) matches: Vec<(Nanos, String)>,
 }
 
@@ -36,7 +36,7 @@ impl Log {
         }
     }
 
-    /// Adds whole lines. Patterns do not see the prefix.
+    /// Appends whole lines after `prefix`. The `never_logged` patterns are matched without the prefix.
     pub fn add(&mut self, prefix: &str, bytes: &[u8], now: Nanos) {
         if !self.patterns.is_empty() {
             for line in String::from_utf8_lossy(bytes).lines() {
@@ -57,7 +57,7 @@ impl Log {
         if let Some(times) = &mut self.times {
             times.push(now, line_starts(&self.bytes, known));
         }
-        // Not for each line, since it moves the rest.
+        // Truncate only at twice the limit, because each truncation copies all remaining bytes.
         if self.bytes.len() > 2 * self.most {
             self.bytes.splice(..self.bytes.len() - self.most, CUT.bytes());
             if let Some(times) = &mut self.times {
@@ -66,12 +66,12 @@ impl Log {
         }
     }
 
-    /// How many of its last lines may have been printed at this time or later.
+    /// How many of the log's last lines may have been printed at `time` or later.
     pub fn lines_since(&self, time: Nanos) -> usize {
         self.times.as_ref().map_or(usize::MAX, |times| times.lines_since(time))
     }
 
-    /// At most so many of its last bytes.
+    /// The end of the log, at most `most` bytes long.
     pub fn end(&self, most: usize) -> String {
         String::from_utf8_lossy(&self.bytes[self.bytes.len().saturating_sub(most)..]).into_owned()
     }

@@ -34,15 +34,15 @@ use std::io;
 use std::ops::{Index, IndexMut};
 use std::slice;
 
-/// How many bytes of observations a node may print, and all nodes together. They stay in memory until the run is
-/// checked.
+/// How many bytes of observations (reports of roles, log entries and the like) one node may print, and all nodes
+/// together. Observations stay in memory until the run is checked.
 const MOST_OF_NODE: usize = 32 << 20;
 const MOST_OF_RUN: usize = 64 << 20;
 
 pub struct Nodes {
-    /// n1 first.
+    /// The nodes in the order of their ids, n1 first.
     all: Vec<Node>,
-    /// The bytes of all their observations.
+    /// The total size of the observations that all nodes have reported, in bytes.
     observed: usize,
     pub(super) election: Option<Election>,
 }
@@ -62,7 +62,7 @@ impl IndexMut<NodeId> for Nodes {
 }
 
 impl Nodes {
-    /// None runs yet.
+    /// Creates the nodes of a cluster without starting them.
     pub(super) fn new(context: &Context) -> Nodes {
         let spec = &context.site.spec;
         let node = |id| Node::new(id, spec, context.launcher.lifecycle(id).map(Service::new));
@@ -86,14 +86,14 @@ impl Nodes {
         self.iter().filter(|node| node.listens()).count()
     }
 
-    /// Grows with each start of a node, and with each kill or known exit.
+    /// A counter that grows with each start, kill or known exit of a node. Comparing it shows whether any happened.
     pub(super) fn changes(&self) -> u64 {
         let of =
             |node: &Node| 2 * u64::from(node.starts()) + u64::from(node.running_since().is_none());
         self.iter().map(of).sum()
     }
 
-    /// Whether a node was asked to exit, or has just done so by itself.
+    /// Whether any node is shutting down, or has just exited without chaos having handled the exit yet.
     pub(super) fn has_exiting(&mut self) -> bool {
         self.iter_mut().any(|node| {
             node.running_since().is_some()
@@ -105,27 +105,27 @@ impl Nodes {
         self.all.iter_mut()
     }
 
-    /// Kills what nodes that have exited left behind.
+    /// Kills the remaining processes of each node that has exited.
     pub(super) fn sweep(&mut self) {
-        // Mostly all are alive, which one system call can say.
+        // Usually no process has exited, which a single system call can confirm.
         let mut processes = self.iter().flat_map(|node| &node.processes);
         if processes.any(NodeProcess::is_reaped) || any_has_exited() {
             self.iter_mut().for_each(Node::sweep);
         }
     }
 
-    /// Fails if the disk of an exact run is too small for a node.
+    /// Fails if a node's own files have filled its disk, whose size is limited in a deterministic run.
     pub(super) fn check_disk(&mut self, context: &Context, id: NodeId) -> Result<(), String> {
         if self[id].disk.has_run_out() {
             let sizes = Sizes::of(&context.site.spec.target, context.launcher.manifest());
-            // A crash that the full disk has caused is no finding.
+            // Forget all crashes: the disk that chaos provides was too small, so they are not bugs of the system.
             self.iter_mut().for_each(|node| node.crashed = None);
             return Err(format!("{id}: {}", sizes.out_of_space()));
         }
         Ok(())
     }
 
-    /// None may see the exit of another and exit by itself, which would look like a crash.
+    /// Suspends all nodes before the final kill. A node that exits on seeing a peer die would look like a crash.
     pub(super) fn freeze(&mut self) {
         self.iter_mut().for_each(Node::sweep);
         self.iter().for_each(Node::freeze);
@@ -137,7 +137,7 @@ impl Nodes {
         self.iter_mut().map(|node| node.end(now)).collect()
     }
 
-    /// Adds what faults did to disks and lookups.
+    /// Adds the counts of disk operations and DNS lookups that each fault has affected to `harm`.
     pub(super) fn add_harm(&self, harm: &mut BTreeMap<usize, Harm>) {
         for node in self.iter() {
             node.disk.add_harm(harm);
@@ -210,7 +210,7 @@ impl Nodes {
     }
 
     fn reported(&mut self, context: &mut Context, node: NodeId, start: u32, report: &Report) {
-        // The exit of a leader must be recorded before the claim of its successor.
+        // Check for exits first: an old leader's exit must be recorded before its successor's report that it leads.
         self.check_claims(context);
         let is_current = self[node].is_at(start);
         let Some(election) = &mut self.election else { return };
@@ -224,14 +224,14 @@ impl Nodes {
         }
         for (about, observation) in news {
             let start = if about == node { start } else { self[about].starts };
-            // A follower may still name a leader that has died.
+            // Skip reports about another node that is down, because a follower may still name a dead leader.
             if about == node || self[about].is_at(start) {
                 self.output(context, about, start, &[], Output::Observed(observation, None));
             }
         }
     }
 
-    /// Records the leaders that may have exited although their node runs.
+    /// Records each leader whose leading process may have exited, although other processes of its node still run.
     pub(super) fn check_claims(&mut self, context: &mut Context) {
         let Some(election) = &mut self.election else { return };
         for node in self.all.iter().filter(|node| node.running_since().is_some()) {
@@ -243,8 +243,8 @@ impl Nodes {
         }
     }
 
-    /// A leader has no reason to exit before the first fault, but the workers of a server that forks do. So those exits
-    /// cast no doubt on a sole leader, as long as a process is left that may have logged its election.
+    /// At the first fault, trusts a sole leader again whose child processes have exited so far, if a process that may
+    /// have logged its election is left. Without faults a leader has no reason to exit, but forked workers do.
     pub(super) fn prepare_for_fault(&mut self, context: &mut Context) {
         if self.election.as_ref().is_none_or(|election| election.has_seen_fault) {
             return;
@@ -294,13 +294,13 @@ impl Nodes {
             Output::Log => node.log(line, now),
             Output::Ready if node.starts == start => (node.ready, node.is_joining) = (true, false),
             Output::Ready => {}
-            // Without a time of its own, it would stand behind the newer promises of the next start.
+            // Drop a late line of an earlier start. Without a timestamp it would seem newer than the next start's.
             Output::Observed(observation, None)
                 if observation.is_passive() && node.starts != start => {}
             Output::Observed(observation, times) => {
                 // A line may be read after its node was killed. It counts for the checks, but not for the faults.
                 let is_current = node.is_at(start);
-                // No observation can be from the future.
+                // Cap the node's own timestamp, so that no observation lies in the future.
                 let (time, clock) = times
                     .map_or((now, now), |(at, clock)| (at.saturating_sub(epoch).min(now), clock));
                 context.events.announce(News::Observed {
@@ -312,7 +312,7 @@ impl Nodes {
             }
             Output::Reached(mark) => context.recorder.reach(mark),
             Output::Sent(sent) => context.recorder.count_sent(id, start, sent),
-            // A kill may cut the last line off, as when a restarted node reports its whole log.
+            // Ignore a killed node's last line if it is incomplete, because the kill may have cut it off.
             Output::Unreadable(..) if !node.is_at(start) && !line.ends_with(b"\n") => {}
             Output::Unreadable(what, why) => {
                 context.inconclusive(format!("{id} printed an unreadable {what}: {why}"));

@@ -50,7 +50,7 @@ impl Nodes {
         Ok(())
     }
 
-    /// Starts it if need be. None for a node that knows no names, or that has a name server of its own.
+    /// The name server of a node, started on first use. `None` if the node uses no names, or runs its own server.
     fn name_server(&mut self, context: &Context, id: NodeId) -> io::Result<Option<&NameServer>> {
         let hosts = context.site.arena.hosts(id).filter(|_| !context.launcher.is_container(id));
         if hosts.is_some() && self[id].name_server.is_none() && !self[id].serves_dns {
@@ -73,14 +73,14 @@ impl Nodes {
         }
     }
 
-    /// Makes a new container of one that is down. Returns what has changed.
+    /// Replaces a stopped container with a new container. Returns a description of what has changed.
     pub fn recreate(&mut self, context: &Context, id: NodeId) -> io::Result<String> {
         let server = context.site.spec.target.server();
         let mut steps = server
             .into_iter()
             .flat_map(|it| &it.setup)
             .filter_map(|it| it.details()?.node.as_ref());
-        // What the user's setup has written stands for a part of the deployment.
+        // Keep the writable layer if the user's `setup` wrote to it, since those files are part of the deployment.
         let keeps_layer = steps.any(|name| server.and_then(|it| it.node_named(name)) == Some(id));
         self[id].layer += u32::from(!keeps_layer);
         self.update_names(context);
@@ -93,7 +93,7 @@ impl Nodes {
         Ok(format!("{id} returned with another address and {layer}"))
     }
 
-    /// Informs all name servers of a new container.
+    /// Updates the names in all name servers after a container has been replaced.
     pub fn update_names(&self, context: &Context) {
         for node in self.iter() {
             if let Some(server) = &node.name_server {
@@ -106,7 +106,7 @@ impl Nodes {
     fn names(&self, context: &Context, id: NodeId) -> Vec<(String, NodeId)> {
         let is_upgraded = |node| self[node].service.as_ref().is_some_and(Service::is_upgraded);
         let mut names = Vec::new();
-        // The new file decides what two containers know of each other once either of them is replaced.
+        // Once either of two containers is upgraded, the new Compose file decides by which names they know each other.
         for starts_upgraded in [false, true] {
             let spec = ClusterSpec { starts_upgraded, ..context.site.spec.clone() };
             let applies = |other| (is_upgraded(id) || is_upgraded(other)) == starts_upgraded;

@@ -19,44 +19,44 @@ use std::io;
 use std::net::SocketAddr;
 use std::rc::{Rc, Weak};
 
-/// How many bytes of a crashed node's standard error are kept as its last words.
+/// How many bytes of the end of a node's log are kept with its crash.
 const LAST_WORDS: usize = 4 << 10;
 
 /// An exit that no fault has asked for.
 pub(super) struct OwnExit {
     pub(super) exit: Exit,
     pub(super) crash: Crash,
-    /// Whether a failed lookup excuses it.
+    /// Whether a failed DNS lookup explains the exit, so that it is no crash.
     pub(super) lacks_names: bool,
-    /// The disk fault that excuses it.
+    /// The disk fault that explains the exit, so that it is no crash.
     pub(super) disk_fault: Option<usize>,
 }
 
-/// What keeps a node from running.
+/// A reason why a node's processes are suspended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Hold {
     Pause,
-    /// A fault that makes it slow.
+    /// The index of a fault that slows the node down by suspending it repeatedly.
     Slow(usize),
-    /// Its limit of CPU time.
+    /// The container has used up its CPU quota.
     Throttled,
 }
 
 /// Where a node is in its lifecycle.
 #[derive(Debug)]
 pub(super) enum Phase {
-    /// It has not started, or has exited for good.
+    /// The node has not started, or has exited for good.
     Down,
     Up,
-    /// It was asked to exit.
+    /// A fault has asked the node to shut down gracefully.
     Stopping(Shutdown),
-    /// A fault keeps it down.
+    /// A fault has killed the node, and keeps it down.
     Killed,
-    /// It has exited because of its disk or a failed lookup, and starts again when those work.
+    /// The node has exited because of a disk fault or a failed DNS lookup, and restarts once that is healed.
     AwaitsRepair,
-    /// It has exited, and its restart policy starts it again.
+    /// The node has exited, and its restart policy will start it again.
     AwaitsRestart,
-    /// An upgrade has replaced it, and starts it when its `depends_on` holds.
+    /// An upgrade has replaced the container, which starts once the conditions in its `depends_on` are met.
     AwaitsDependencies,
 }
 
@@ -64,21 +64,21 @@ pub(super) enum Phase {
 pub struct Node {
     pub id: NodeId,
     pub(super) processes: Vec<NodeProcess>,
-    /// The test commands and health checks in its container. Faults hit them too, but their exits are not its own.
+    /// The test commands and health checks in the container. Faults hit them too, but their exits are no crash.
     commands: Vec<Weak<NodeProcess>>,
-    /// The process that ended by itself, if one did.
+    /// The index in `processes` of the process that exited unasked, if any.
     culprit: Option<usize>,
-    /// It runs if there are none.
+    /// The reasons why the node is suspended. It runs only if there are none.
     holds: BTreeSet<Hold>,
     pub(super) starts: u32,
-    /// It has not started with its present folder yet.
+    /// Whether the node has not started since its data folder was created or wiped.
     pub(super) is_new: bool,
-    /// It has started without data, and has not been ready since.
+    /// Whether the node has started without data, and has not been ready since.
     pub(super) is_joining: bool,
-    /// A `command` will restart it. Until then, no exit is a crash.
+    /// Whether a `command` fault is going to restart the node. Until then, an exit does not count as a crash.
     pub may_exit: bool,
     pub(super) version_changes: u32,
-    /// See [`Start::layer`](crate::launcher::Start::layer).
+    /// How often the container's writable layer was replaced: see [`Start::layer`](crate::launcher::Start::layer).
     pub(super) layer: u32,
     pub(super) ready: bool,
     pub(super) crashed: Option<Crash>,
@@ -87,16 +87,16 @@ pub struct Node {
     pub(super) phase: Phase,
     /// The time of its last start.
     pub(super) started: Nanos,
-    /// Whether it had a name server of its own when the faults began.
+    /// Whether the node's own program was serving DNS when the faults began.
     pub(super) serves_dns: bool,
-    /// That of a container, or else since its first fault of DNS.
+    /// The name server that chaos runs for the node: always for a container, otherwise from the first DNS fault on.
     pub(super) name_server: Option<NameServer>,
     pub(super) stopped: Stopped,
     pub output: Log,
-    /// Looks for a crash that the node's process survives.
+    /// Scans the log for a crash that the node's process survives, such as a panic in one thread.
     scanner: CrashScanner,
     cpu: Nanos,
-    /// Bytes of observations that it printed.
+    /// How many bytes of observations (reports of its state) the node has printed.
     pub(super) observed: usize,
 }
 
@@ -136,12 +136,10 @@ impl Node {
         }
     }
 
-    /// How often it has started.
     pub fn starts(&self) -> u32 {
         self.starts
     }
 
-    /// The time of its last start.
     pub fn started(&self) -> Nanos {
         self.started
     }
@@ -150,7 +148,7 @@ impl Node {
         self.ready
     }
 
-    /// For a node that does not announce when it is ready.
+    /// Marks the node as ready. It is for nodes that do not announce their readiness.
     pub fn assume_ready(&mut self) {
         self.ready = true;
     }
@@ -159,7 +157,7 @@ impl Node {
         !self.processes.is_empty()
     }
 
-    /// The time of its last start, unless its processes are gone.
+    /// When the node last started, or `None` if it is down.
     pub fn running_since(&self) -> Option<Nanos> {
         matches!(self.phase, Phase::Up | Phase::Stopping(_)).then_some(self.started)
     }
@@ -168,17 +166,17 @@ impl Node {
         matches!(self.phase, Phase::Up)
     }
 
-    /// Whether a fault keeps it down.
+    /// Whether a fault has killed the node, and keeps it down.
     pub fn is_killed(&self) -> bool {
         matches!(self.phase, Phase::Killed)
     }
 
-    /// Whether this start has exited, and the restart policy has yet to act.
+    /// Whether the node's start number `start` has exited, and the restart policy has yet to start it again.
     pub fn awaits_restart(&self, start: u32) -> bool {
         self.starts == start && matches!(self.phase, Phase::AwaitsRestart)
     }
 
-    /// Whether it has waited for its disk or for DNS, and both work.
+    /// Whether the node has exited because of a disk or DNS fault, and can restart because both work again.
     pub fn is_repaired(&self) -> bool {
         let resolves = !self.name_server.as_ref().is_some_and(NameServer::is_faulty);
         self.disk.works() && resolves && matches!(self.phase, Phase::AwaitsRepair)
@@ -188,7 +186,7 @@ impl Node {
         self.crashed.as_ref()
     }
 
-    /// Only the first crash counts.
+    /// Records a crash, unless the node has crashed before.
     pub fn record_crash(&mut self, crash: Crash) {
         self.crashed.get_or_insert(crash);
     }
@@ -199,7 +197,7 @@ impl Node {
         self.disk.wipe()
     }
 
-    /// Its next start runs its other version.
+    /// Switches the node between its old and its new version, with effect from its next start.
     pub fn change_version(&mut self) {
         self.version_changes += 1;
     }
@@ -217,7 +215,7 @@ impl Node {
         matches!(self.phase, Phase::AwaitsDependencies)
     }
 
-    /// Its next start ends a fault, and does not wait for its dependencies.
+    /// Notes that the node is restarted without its dependencies being ready, so that it may exit at first.
     pub fn revive(&mut self) {
         if let Some(service) = &mut self.service {
             service.is_revived = true;
@@ -246,7 +244,7 @@ impl Node {
         self.commands.iter().filter_map(Weak::upgrade)
     }
 
-    /// Stops the node until nothing holds it any more.
+    /// Suspends the node. It resumes when this and every other `Hold` has been released.
     pub fn hold(&mut self, hold: Hold) -> Signalled {
         self.holds.insert(hold);
         self.signal(NodeProcess::pause)
@@ -258,18 +256,18 @@ impl Node {
         }
     }
 
-    /// Stops the node, which is about to be killed.
+    /// Suspends the node, which is about to be killed.
     pub fn freeze(&self) {
         self.signal(NodeProcess::pause);
     }
 
-    /// The process ids of all its processes.
+    /// The ids of all processes of the node, including their children and the commands in its container.
     pub fn processes(&self) -> Vec<i32> {
         let own = self.processes.iter().flat_map(NodeProcess::processes);
         own.chain(self.commands().flat_map(|command| command.processes())).collect()
     }
 
-    /// The ids of the processes that the tester started, without those that they started.
+    /// The ids of the processes that chaos itself started for the node. Each leads a process group.
     pub fn leaders(&self) -> Vec<i32> {
         self.processes.iter().map(|process| process.id() as i32).collect()
     }
@@ -279,7 +277,7 @@ impl Node {
         self.leaders().first().copied().map_or_default(listeners)
     }
 
-    /// Whether any process that the tester started for this node has a TCP listener in its network.
+    /// Whether anything listens on a TCP port in the network namespace of any of the node's processes.
     pub fn listens(&self) -> bool {
         self.leaders().into_iter().any(|pid| !listeners(pid).is_empty())
     }
@@ -290,12 +288,11 @@ impl Node {
         if dead == 0 && !self.processes.is_empty() { Signalled::Alive } else { Signalled::Dead }
     }
 
-    /// Its shutdown, if one is under way.
     pub fn shutdown(&self) -> Option<&Shutdown> {
         if let Phase::Stopping(shutdown) = &self.phase { Some(shutdown) } else { None }
     }
 
-    /// `has_lost_power` says that it ran when its power was cut, so that no exit since then is its own.
+    /// Kills the node. `has_lost_power` means that it was running at a power cut, so an exit since then is no crash.
     pub fn kill(&mut self, now: Nanos, has_lost_power: bool) -> Signalled {
         self.holds.clear();
         let was_asked = self.shutdown().is_some();
@@ -305,7 +302,7 @@ impl Node {
         if processes.is_empty() {
             return Signalled::Dead;
         }
-        // All at once, or one would see the end of another and end by itself.
+        // Signal all processes before waiting for any, or one might see another die and exit, which looks like a crash.
         self.commands().for_each(|command| command.strike());
         processes.iter().for_each(NodeProcess::strike);
         let signalled: Vec<Signalled> = processes.iter().map(NodeProcess::kill).collect();
@@ -314,7 +311,7 @@ impl Node {
         let dead = signalled.iter().position(|signalled| *signalled == Signalled::Dead);
         let dead = dead.filter(|_| !has_lost_power);
         let Some(dead) = self.culprit.take().or(dead) else { return Signalled::Alive };
-        // It ended by itself a moment before.
+        // A process had already exited just before the kill. Decide whether that was a crash.
         let has_crashed = match was_asked || self.may_exit {
             true => processes[dead].try_wait().is_some_and(is_fatal),
             false => self.classify(&processes[dead], now) == Exit::Crash,
@@ -329,7 +326,7 @@ impl Node {
         Signalled::Dead
     }
 
-    /// Counts a crash that it has only logged so far.
+    /// Records a crash that the node's log shows, although the node may still be running.
     pub fn take_logged_crash(&mut self) {
         self.crashed = self.crashed.take().or(self.scanner.take());
     }
@@ -345,7 +342,7 @@ impl Node {
         Ended { record, log_times: self.output.times.take().unwrap_or_default(), cpu: self.cpu }
     }
 
-    /// Keeps the CPU time and the standard error of a process.
+    /// Adds the CPU time and the standard error of an exited process to those of the node.
     fn keep(&mut self, process: &NodeProcess, now: Nanos) {
         self.cpu += process.cpu();
         let stderr = process.stderr();
@@ -355,24 +352,24 @@ impl Node {
         self.log(&stderr, now);
     }
 
-    /// Keeps the end of what the node prints.
+    /// Appends output to the node's log, and scans it for crashes.
     pub fn log(&mut self, bytes: &[u8], now: Nanos) {
         for line in String::from_utf8_lossy(bytes).lines() {
             self.disk.logged(line);
-            // To panic is a right response to a failed fsync.
+            // A logged panic is no crash during a disk fault: it is a correct response to a failed fsync.
             self.scanner.line(now, line, || self.may_exit || self.disk.culprit().is_some());
         }
         self.output.add("", bytes, now);
     }
 
-    /// Whether all processes of this start run. If one has ended, the others are killed, and so is
-    /// what it left behind: a child of it could hold its output open, and so hide its end.
+    /// Whether all processes of the node's start number `start` run. If one has exited, all processes and their
+    /// children are killed, because a child could hold the output open and so hide the exit.
     pub fn runs(&mut self, start: u32) -> bool {
         if !self.is_at(start) {
             return false;
         }
         let ended = |process: &NodeProcess| process.try_wait().is_some();
-        // In a shutdown each process takes its own time. To see the exit of a leader would kill its group.
+        // In a graceful shutdown, wait for all signalled processes: reaping a group's leader would kill its group.
         if let Phase::Stopping(shutdown) = &mut self.phase
             && (shutdown.goes_on() || !self.processes.iter().all(ended))
         {
@@ -387,17 +384,17 @@ impl Node {
         self.culprit.is_none()
     }
 
-    /// Whether the processes of this start have not been killed.
+    /// Whether `start` is the number of the node's latest start, and its processes have not been killed.
     pub(super) fn is_at(&self, start: u32) -> bool {
         self.starts == start && !self.processes.is_empty()
     }
 
-    /// Kills what the node left behind, if it ended.
+    /// Kills the node's remaining processes if one of its processes has exited.
     pub(super) fn sweep(&mut self) {
         self.runs(self.starts);
     }
 
-    /// The exit of this start, if it ended by itself.
+    /// Collects the processes of start number `start` after an unrequested exit, and describes that exit.
     pub(super) fn own_end(&mut self, start: u32, now: Nanos) -> Option<OwnExit> {
         if start != self.starts {
             return None;
@@ -417,7 +414,7 @@ impl Node {
         })
     }
 
-    /// What the exit of a process means. A job is done from then on.
+    /// Decides whether the exit of a process is a crash, a restart or the end of a job, and marks a job as done.
     fn classify(&mut self, process: &NodeProcess, now: Nanos) -> Exit {
         let is_clean = first_error(&self.last_words(), &[]).is_none();
         let Some((service, status)) = self.service.as_mut().zip(process.try_wait()) else {
@@ -426,13 +423,13 @@ impl Node {
         service.has_succeeded = status.success() && is_clean;
         let exit = service.classify(status, now);
         service.is_done = exit == Exit::Done;
-        // No policy excuses a panic, unless that is how it waits for a dependency.
+        // A panic is a crash despite a restart policy, unless a dependency of the service may not be up yet.
         let has_panicked = exit == Exit::Restart && self.scanner.take().is_some();
         if has_panicked && !service.is_starting(now) { Exit::Crash } else { exit }
     }
 
-    /// Whether it has just been restarted, and could not resolve a name. Many programs then refuse to start. That
-    /// excuses no fatal signal.
+    /// Whether a failed DNS lookup explains an exit soon after a restart. Many programs refuse to start if a name does
+    /// not resolve. An exit by a fatal signal is still a crash.
     fn lacks_names(&self, process: &NodeProcess, now: Nanos) -> bool {
         const START: Nanos = Nanos::from_secs(10);
         self.starts > 1
@@ -441,17 +438,17 @@ impl Node {
             && self.name_server.as_ref().is_some_and(NameServer::has_failed)
     }
 
-    /// Whether it has exited for good: a crash is the finding, and a job runs once.
+    /// Whether the node will never start again, because it has crashed or is a job that has finished.
     pub fn is_over(&self) -> bool {
         self.crashed.is_some() || self.service.as_ref().is_some_and(|service| service.is_done)
     }
 
-    /// Whether a fault keeps it from running.
+    /// Whether a fault has suspended the node. Throttling by a CPU limit does not count.
     pub fn is_held(&self) -> bool {
         self.holds.iter().any(|hold| *hold != Hold::Throttled)
     }
 
-    /// See [`log_end`].
+    /// A clause that quotes the end of the node's log, for an error message: see [`log_end`].
     pub fn log_end(&self) -> String {
         log_end(&self.last_words())
     }
@@ -461,7 +458,6 @@ impl Node {
         Crash { time: now, status, last_words: self.last_words() }
     }
 
-    /// The end of its log.
     pub fn last_words(&self) -> String {
         self.output.end(LAST_WORDS).trim().to_owned()
     }

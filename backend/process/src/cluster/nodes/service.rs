@@ -1,10 +1,10 @@
-//! What the exit of a node with a [`Lifecycle`] means.
+//! Decides what the exit of a service, a node with a [`Lifecycle`], means: a crash, a restart or a finished job.
 //!
-//! A restart policy makes an exit code part of the design: many applications exit when they lose their database. It does
-//! not excuse a fatal signal. A program that exits with 0 before the faults was a job.
+//! With a restart policy, an exit code is no crash: many applications exit by design when they lose their database. A
+//! fatal signal is always a crash. A program that exits with 0 before the faults is a job, which runs once.
 //!
-//! When a fault ends, its victims start at once, whereas Compose would wait for their dependencies. So a service that has
-//! some may exit at first even without a policy.
+//! When a fault ends, its victims start at once, whereas Compose would wait for their dependencies. So a service with
+//! dependencies may exit soon after such a start even without a restart policy.
 
 use crate::container::runtime::NOT_STARTED;
 use crate::container::{Lifecycle, Restart};
@@ -14,7 +14,7 @@ use std::collections::BTreeSet;
 use std::os::unix::process::ExitStatusExt;
 use std::process::ExitStatus;
 
-/// The delays before restarts double, as in Docker, but only up to a limit. They start anew after a stable time.
+/// The delay before a restart doubles up to a limit, as in Docker. It is reset once the service has run for `STABLE`.
 const FIRST_DELAY: Nanos = Nanos::from_millis(100);
 const LONGEST_DELAY: Nanos = Nanos::from_millis(3200);
 const STABLE: Nanos = Nanos::from_secs(10);
@@ -25,7 +25,7 @@ pub const STEADY: Nanos = Nanos::from_secs(3);
 const FATAL: [i32; 6] =
     [libc::SIGILL, libc::SIGTRAP, libc::SIGABRT, libc::SIGBUS, libc::SIGFPE, libc::SIGSEGV];
 
-/// A shell or an init reports a signal by a code above 128.
+/// The fatal signal that terminated a process, if any. A shell or an init reports a signal as 128 plus its number.
 pub(super) fn fatal_signal(status: ExitStatus) -> Option<i32> {
     status.signal().or(status.code().map(|code| code - 128)).filter(|signal| FATAL.contains(signal))
 }
@@ -44,31 +44,31 @@ pub(super) enum Exit {
 #[derive(Debug, Default)]
 pub struct Service {
     pub lifecycle: Lifecycle,
-    /// That of the version which it does not have at present, if it has two.
+    /// If the service has two versions for upgrades, the definition of the version that is not in use.
     other: Option<Lifecycle>,
     is_upgraded: bool,
-    /// Whether it has not started since its version changed.
+    /// Whether the service has changed its version, and has not started since.
     pub is_replaced: bool,
-    /// The times of its first and its last start.
+    /// The times of the service's first and latest start.
     pub first_started: Nanos,
     pub started: Nanos,
-    /// When it last started, or opened or closed a port during the boot.
+    /// When the service last started, or opened or closed a port during the boot.
     pub changed: Nanos,
-    /// Until the boot is over, only the ports that are open so far.
+    /// The service's state before the faults, which it must regain. During the boot, only its open ports are set.
     pub baseline: ServiceState,
     pub is_done: bool,
-    /// Whether its main process is the test.
+    /// Whether the container's main process is itself the test, as in some Antithesis projects.
     pub is_driver: bool,
     pub restarts: u32,
-    /// The exit after which it was last restarted, or waits for that.
+    /// A description of the last exit that the restart policy has handled.
     pub last_exit: Option<String>,
     delay: Nanos,
-    /// How long it had run then.
+    /// How long the service had been running at `last_exit`.
     last_uptime: Nanos,
-    /// Whether its last exit was with 0, and followed no error in its log.
+    /// Whether the service's last exit had the code 0, with no error at the end of its log.
     pub(super) has_succeeded: bool,
     has_booted: bool,
-    /// Whether a fault started it, and it has not been stable since.
+    /// Whether the service was restarted at the end of a fault, and has not run for `STABLE` since.
     pub(super) is_revived: bool,
 }
 
@@ -96,7 +96,7 @@ impl Service {
         self.other.is_some()
     }
 
-    /// Takes the definition of its other version.
+    /// Switches to the definition of the service's other version, for an upgrade or a rollback.
     pub fn change_version(&mut self) {
         let Some(other) = &mut self.other else { return };
         std::mem::swap(&mut self.lifecycle, other);
@@ -113,9 +113,9 @@ impl Service {
         self.is_done &= !self.baseline.is_job;
     }
 
-    /// The part of the baseline that must hold after the faults. A new version may have other processes and
-    /// connections. It may also drop a port from its definition, or listen on a port that only it declares instead of
-    /// an unpublished one.
+    /// The part of the service's state before the faults that it must regain after them. An upgraded service may have
+    /// other processes and connections. It may also close a port that its new definition drops, or replace an
+    /// unpublished port with one that only its new definition declares.
     pub fn required(&self, open_ports: impl FnOnce() -> BTreeSet<u16>) -> ServiceState {
         let (true, Some(old), new) = (self.is_upgraded, &self.other, &self.lifecycle) else {
             return self.baseline.clone();
@@ -131,7 +131,7 @@ impl Service {
         ServiceState { ports, polls: self.baseline.polls, ..ServiceState::default() }
     }
 
-    /// It listens on these ports during the boot.
+    /// Records the ports on which the service listens during the boot, and when they last changed.
     pub fn listens_on(&mut self, ports: &BTreeSet<u16>, now: Nanos) {
         if self.baseline.ports != *ports {
             (self.baseline.ports, self.changed) = (ports.clone(), now);
@@ -142,14 +142,14 @@ impl Service {
         (self.has_booted, self.baseline) = (true, baseline);
     }
 
-    /// Its main process begins the test. It may change its processes and ports for that, and exit once.
+    /// Marks the container's main process as the test. It may then change its processes and ports, and exit.
     pub fn begin_driving(&mut self) {
         (self.is_driver, self.baseline) = (true, ServiceState::default());
         (self.lifecycle.is_job, self.lifecycle.restart) = (true, Restart::No);
     }
 
-    /// Whether it was restarted after an exit, and has not outlived that start yet. A service without ports that exits
-    /// with 0 after some work is repeated by its restart policy on purpose.
+    /// Whether the service may be in a crash loop: it was restarted, and has not yet clearly outlived its previous
+    /// start. A service without ports that works for a while and exits with 0 is periodic, and not looping.
     pub fn may_be_looping(&self, now: Nanos) -> bool {
         let is_periodic =
             self.has_succeeded && self.baseline.ports.is_empty() && self.last_uptime > STEADY;
@@ -158,9 +158,9 @@ impl Service {
             && now < self.started + (self.last_uptime * 2).min(STABLE)
     }
 
-    /// Whether an exit may come from a dependency that is not up yet.
+    /// Whether the service is still starting, so that an exit may be due to a dependency that is not up yet.
     pub(super) fn is_starting(&self, now: Nanos) -> bool {
-        // An operator repeats `docker compose up` if a fault has interrupted a job.
+        // A job may be retried at any time, as an operator would repeat `docker compose up` after a fault.
         let is_early = self.baseline.is_job || (self.is_revived && now < self.started + STABLE);
         !self.has_booted || (is_early && !self.lifecycle.needs.is_empty())
     }
@@ -186,7 +186,7 @@ impl Service {
         }
     }
 
-    /// Returns the delay before the restart.
+    /// Records an exit that the restart policy handles. Returns the delay before the restart.
     pub(super) fn restart(&mut self, exit: String, now: Nanos) -> Nanos {
         self.last_uptime = now.saturating_sub(self.started);
         let was_stable = self.last_uptime >= STABLE;

@@ -10,7 +10,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use std::fs;
 
-/// As in Docker.
+/// The default time between the stop signal and SIGKILL, as in Docker.
 const GRACE: Nanos = Nanos::from_secs(10);
 const SHELLS: [&str; 5] = ["sh", "dash", "bash", "ash", "busybox"];
 
@@ -22,12 +22,12 @@ pub struct Shutdown {
     signal: Signal,
     /// The processes that got the signal and have not exited.
     awaited: Vec<i32>,
-    /// Those below them. They get it if they outlive those, which may be wrappers that do not pass it on.
+    /// The children of the signalled processes. They get the signal if they outlive a parent that did not forward it.
     children: Vec<i32>,
 }
 
 impl Shutdown {
-    /// The fault's keys come before those of the container.
+    /// A signal or grace period that the fault specifies overrides that of the container's definition.
     pub(super) fn new(
         fault: usize,
         stop: Stop,
@@ -51,7 +51,7 @@ impl Shutdown {
         }
     }
 
-    /// In a container its process 1 gets the signal, as in Docker, which ignores it unless it has a handler.
+    /// Sends the stop signal. In a container only process 1 gets it, as in Docker, and ignores it without a handler.
     pub(super) fn begin(&mut self, process: &NodeProcess, is_container: bool) {
         let leader = process.id() as i32;
         let programs = if is_container { children(leader) } else { self.programs(leader) };
@@ -60,7 +60,7 @@ impl Shutdown {
         self.signal(programs);
     }
 
-    /// Whether a process that got the signal has not exited yet.
+    /// Whether a signalled process still runs. Once all have exited, their surviving children are signalled.
     pub(super) fn goes_on(&mut self) -> bool {
         self.awaited.retain(|pid| is_alive(*pid));
         if self.awaited.is_empty() {
@@ -76,11 +76,11 @@ impl Shutdown {
         );
     }
 
-    /// A shell without a trap would exit without passing the signal on, so the programs that it runs get it instead.
+    /// The processes to signal for `pid`. A shell without a trap would not forward the signal, so its children get it.
     fn programs(&self, pid: i32) -> Vec<i32> {
         let program = fs::read_link(format!("/proc/{pid}/exe")).unwrap_or_default();
         let is_shell = SHELLS.iter().any(|shell| program.ends_with(shell));
-        // Shells catch SIGINT by themselves.
+        // Shells always catch SIGINT, so a handler for it does not show that the script has a trap.
         let has_trap = || self.signal != Signal::SIGINT && handles(pid, self.signal);
         let below = if is_shell && !has_trap() { children(pid) } else { Vec::new() };
         if below.is_empty() {

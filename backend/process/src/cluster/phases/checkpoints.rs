@@ -1,4 +1,4 @@
-//! Checkpoints: the moments at which an exact run receives the next part of its plan from the host.
+//! Checkpoints: the times at which a deterministic run receives the next part of its plan from outside its guest.
 
 use chaos_node::Nanos;
 use chaos_plan::facts::Recorded;
@@ -24,7 +24,7 @@ pub enum Change {
     End,
 }
 
-/// The chaos process outside the guest, as the run inside sees it.
+/// The chaos process outside the User-Mode Linux (the guest), as the deterministic run inside sees it.
 pub trait Host {
     /// Returns the change at this checkpoint, and the time of the next checkpoint in the plan. The first checkpoint is at
     /// time 0.
@@ -40,8 +40,8 @@ pub trait Host {
     fn store(&mut self, part: &Recorded) -> io::Result<()>;
 }
 
-/// A timerfd. A Tokio timer would change when chaos wakes up for its other timers, so a run would depend on the alarm's
-/// time even before that time has come.
+/// A timer based on a timerfd. A Tokio timer would shift the wake-ups of chaos for its other timers, so a run would
+/// depend on the alarm's time even before that time has come.
 pub struct Alarm {
     timer: TimerFd,
     /// The timer's descriptor as a pipe, which is Tokio's only way to await a descriptor without `unsafe` code.

@@ -1,4 +1,4 @@
-//! The end of a run: the driver's last tasks after the faults and the load, and the assembly of the execution.
+//! The end of a run: the health samples and test commands after the faults, and the assembly of the run's record.
 
 use super::checkpoints::Host;
 use super::main_driver::{self, MainDriver};
@@ -16,7 +16,7 @@ use chaos_property::{Execution, Phases};
 use chaos_run::driver::{Command, Driver, Event, RunStatus, Task};
 use tokio::time::sleep;
 
-/// Performs the tasks that the driver requests after the load, such as sampling health and running the last test commands.
+/// Does the work that the driver requests after the load, such as sampling health and running the last test commands.
 pub(super) async fn last_tasks(
     cluster: &mut Cluster,
     plan: &Plan,

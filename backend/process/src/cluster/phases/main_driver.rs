@@ -1,8 +1,8 @@
-//! Main drivers: containers of an Antithesis project whose main process is the test. A `first_` command lets them begin.
+//! Main drivers: containers of an Antithesis project whose main process is the test. A `first_` command starts them.
 //!
-//! Some main drivers perform a final check and exit, and others never do. A request to stop the faults shows that a check
-//! has begun, which must [finish](crate::antithesis::quiet). SDKs report only the first evaluation of each assertion, so
-//! only network traffic distinguishes an endless driver from one that hangs.
+//! Some of these tests perform a final check and exit, and others run for ever. A test's request to stop the faults
+//! shows that its check has begun, which must then [finish](crate::antithesis::quiet). SDKs report only the first
+//! evaluation of each assertion, so only network traffic distinguishes an endless test from a hung test.
 
 use super::template;
 use super::wait::Limit;
@@ -15,13 +15,13 @@ use chaos_plan::facts::notes::{CommandEnd, CommandResult, Note};
 use chaos_plan::plan::Plan;
 use chaos_plan::plan::template::{COMMAND_TIMEOUT, CommandKind, Template};
 
-/// The number of TCP segments that the connections of `first_` may send while they close. They do not count as work of the
-/// driver.
+/// The number of TCP segments that the connections of the `first_` command may send while they close. These segments do
+/// not show that the container's test is working.
 const CLOSING_SEGMENTS: u64 = 3;
 
 pub(super) struct MainDriver {
     node: NodeId,
-    /// How many assertions the container had evaluated when `first_` ended. Only later ones show that the driver works.
+    /// How many assertions the container had evaluated when `first_` ended. Only later ones show that its test works.
     evaluations: u64,
     /// How many TCP segments the container had sent when `first_` ended.
     segments: u64,
@@ -29,7 +29,7 @@ pub(super) struct MainDriver {
     late_segments: Option<u64>,
 }
 
-/// Runs the `first_` command, and returns the drivers that it lets begin.
+/// Runs the Antithesis `first_` command. Returns the containers whose main process then begins to test.
 pub(super) async fn begin(cluster: &mut Cluster, plan: &Plan) -> Result<Vec<MainDriver>, String> {
     let Some(commands) = &plan.load.template else { return Ok(Vec::new()) };
     let mut nodes = Vec::new();
@@ -40,7 +40,7 @@ pub(super) async fn begin(cluster: &mut Cluster, plan: &Plan) -> Result<Vec<Main
         }
         let ports = service.baseline.ports.clone();
         service.begin_driving();
-        // The baseline of a sidecar's owner includes the sidecar's ports, which a driver may close.
+        // A sidecar that is a test may close its ports, so the container whose network it shares need not keep them.
         let owner = cluster.context.site.arena.network_owner(node);
         if let Some(owner) = &mut cluster.node(owner).service {
             owner.baseline.ports.retain(|port| !ports.contains(port));
@@ -65,8 +65,8 @@ fn requests(cluster: &Cluster, node: NodeId) -> Option<&QuietRequests> {
     cluster.context.assertions.requests.get(&node).filter(|requests| requests.until > Nanos::ZERO)
 }
 
-/// Waits for the checks that containers have begun in a project without a test template. There, only a request to stop the
-/// faults shows that a container has a check.
+/// Waits for the final checks that containers have begun in an Antithesis project without test commands. There, only a
+/// container's request to stop the faults shows that it has such a check.
 pub(super) async fn await_checks(cluster: &mut Cluster, plan: &Plan) -> Result<(), String> {
     if plan.load.template.is_some()
         || plan.oracle.checks.is_empty()
@@ -94,8 +94,8 @@ pub(super) async fn await_checks(cluster: &mut Cluster, plan: &Plan) -> Result<(
     Ok(())
 }
 
-/// Waits until a node has finished its check, for at most `limit` after it asked to stop the faults. Returns why the check
-/// is unfinished, if it is.
+/// Waits until a container has finished its final check, for at most `limit` after it asked to stop the faults. Returns
+/// why the check is unfinished, if it is.
 async fn await_check(
     cluster: &mut Cluster,
     node: NodeId,
@@ -130,7 +130,7 @@ pub(super) fn are_done(cluster: &Cluster) -> bool {
     services.all(|service| !service.is_driver || service.is_done)
 }
 
-/// Waits for the main drivers after the faults, and records their results like those of test commands.
+/// After the faults, waits for the containers whose main process is a test, and records their results.
 pub(super) async fn finish(
     cluster: &mut Cluster,
     plan: &Plan,
@@ -142,7 +142,7 @@ pub(super) async fn finish(
     let has_ending = plan.load.template.as_ref().is_some_and(Template::has_ending);
     cluster.context.read_assertions();
     if has_ending {
-        // A main process that has done no work only keeps its container alive for the template's last command.
+        // An idle main process is no test: it only keeps its container alive for the final test command.
         drivers.retain(|driver| driver.has_worked(cluster) || cluster.nodes[driver.node].is_over());
     }
     await_exits(cluster, plan, &mut drivers).await?;
@@ -154,8 +154,8 @@ pub(super) async fn finish(
     for driver in drivers {
         let expects_exit = !has_ending && !driver.is_endless(cluster);
         let unfinished = await_check(cluster, driver.node, limit, expects_exit).await?;
-        // The template's last command serves as the check of a driver that never exits, unless the driver has begun a check
-        // of its own.
+        // A main process that never exits needs no result, because the project's final test command does the checking.
+        // The exception is a process that has begun a check of its own and not finished it.
         if has_ending && driver.is_awaited(cluster) && unfinished.is_none() {
             continue;
         }
@@ -176,7 +176,7 @@ async fn await_exits(
                 driver.late_segments = Some(segments(cluster, driver.node));
             }
         }
-        // A failed assertion does not end the wait, because the user may have accepted it, and another one may follow.
+        // A failed assertion does not end the wait: it may be a known bug, and a new failure may still follow.
         let have_exited =
             |cluster: &Cluster| !drivers.iter().any(|driver| driver.is_awaited(cluster));
         if !plan.oracle.checks.is_empty() && !cluster.has_crashed() && !have_exited(cluster) {
@@ -186,7 +186,7 @@ async fn await_exits(
     Ok(())
 }
 
-/// Runs the template's last command of this kind, unless the command's container has exited together with its main driver.
+/// Runs the project's final test command of this kind, unless the container in which it must run has exited.
 pub(super) async fn run_ending(
     cluster: &mut Cluster,
     plan: &Plan,

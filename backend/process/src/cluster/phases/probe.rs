@@ -1,5 +1,5 @@
-//! The probe of the boot: it sends requests until the cluster serves, verifies that the client works, and measures the
-//! latency. Its operations are not in the history.
+//! The probe: the client that sends requests during the boot until the cluster serves. It also verifies that the
+//! workload's client works, and measures the latency. Its operations are not in the history.
 //!
 //! Like any client, the probe never adds an element twice, because the server may have a unique constraint.
 
@@ -18,18 +18,18 @@ use tokio::time::{sleep, timeout};
 /// The timeout of one attempt to initialize a cluster. The attempt is then repeated, because its request may have been
 /// lost.
 const ATTEMPT: Duration = Duration::from_secs(2);
-/// How long the probe waits for an added element to appear in reads, before it adds another one.
+/// How long the boot waits for an element that it added to appear in reads, before it adds another element.
 const VISIBILITY: Nanos = Nanos::from_secs(2);
-/// The ratio of an adapted timeout to the latency without faults.
+/// A timeout that is adapted to the cluster is this many times the latency without faults.
 const MARGIN: u64 = 5;
-/// The time that a write is assumed to take if the probe may send none.
+/// The assumed latency of a write, if the boot must leave the store empty and so cannot measure one.
 const UNMEASURED_WRITE: Nanos = Nanos::from_secs(1);
 const UNAUTHORIZED: u16 = 401;
 const UNAVAILABLE: u16 = 503;
 /// The minimum time for which the status 401 is retried. A server may create its first account after it begins to listen.
 const ACCOUNT_DELAY: Nanos = Nanos::from_secs(5);
-/// The probe's elements after its first count down from this number, so that they differ from those of clients, which count
-/// up from 1.
+/// If the boot adds more than one element to a list, the further elements count down from this number. So they differ
+/// from the elements of clients, which count up from 1.
 const SPARE_ELEMENTS: u32 = 1_000_000;
 
 /// The result of a boot after which the plan can run.
@@ -44,13 +44,13 @@ pub struct Served {
     pub is_pending: bool,
 }
 
-/// What the second probe of an exact run must know about the writes of the first.
+/// The test writes of the boot. A deterministic run needs them when it tests the cluster again with its plan.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct ProbeWrites {
     /// How many elements may have been added.
     elements: u32,
     latency: Nanos,
-    /// The timeout that a `submit` needs. Only the first probe sends one.
+    /// The timeout that a `submit` needs. It is measured only once, during the boot.
     submit_timeout: Nanos,
 }
 
@@ -59,7 +59,7 @@ pub(super) struct Prober<'a> {
     session: Session,
     sessions: Sessions,
     adapts_timeouts: bool,
-    /// The time at which the probe gives up.
+    /// The time at which the boot stops waiting for the cluster to serve.
     until: Nanos,
     /// How long the last attempt took.
     latency: Nanos,
@@ -68,8 +68,8 @@ pub(super) struct Prober<'a> {
     writes: ProbeWrites,
     /// The last error of a connection or a node. It is reported too, because it explains more than a later timeout.
     error: Option<String>,
-    /// Each node's last response that matched no rule of the client, since the last success. Only the leader's response may
-    /// show which rule is missing.
+    /// Each node's last response that matched none of the workload's client rules, since the last success. All are
+    /// kept, because the leader's response may be the only one that shows which rule is missing.
     unexplained: BTreeMap<NodeId, String>,
     /// Since when all responses have been 401.
     unauthorized: Option<Nanos>,
@@ -79,7 +79,7 @@ pub(super) struct Prober<'a> {
 }
 
 impl<'a> Prober<'a> {
-    /// Creates a probe that gives up one boot timeout after `since`.
+    /// Creates the client that tests whether the cluster serves. It gives up one boot timeout after `since`.
     pub(super) fn new(
         transport: &'a mut Transport,
         sessions: Sessions,
@@ -104,7 +104,7 @@ impl<'a> Prober<'a> {
         }
     }
 
-    /// Restarts the probe's timeout.
+    /// Allows another full boot timeout from now on.
     pub(super) fn restart(&mut self) {
         self.until = self.now() + self.transport.launcher.software().habits().boot_timeout;
     }
@@ -126,13 +126,13 @@ impl<'a> Prober<'a> {
         Ok(())
     }
 
-    /// Runs the probe's reads and writes. The error says why the cluster did not serve.
+    /// Reads and writes until the cluster serves, and measures the latency. The error says why it did not serve.
     pub(super) async fn serves(&mut self, earlier: Option<ProbeWrites>) -> Result<Served, String> {
         let (site, launcher) = (self.transport.site.clone(), self.transport.launcher.clone());
         let probing = launcher.probing();
         self.writes = earlier.unwrap_or(self.writes);
         self.read().await?;
-        // The first `confirm` includes a `submit`, which may be much slower than any read.
+        // With the `submit` API, the first read also submits a job. That may be slow, so allow twice its time.
         let submits = site.spec.reads.first().is_some_and(|it| it.op.f == SUBMIT.read);
         if submits && self.slowest * 2 > Timeouts::DEFAULT.attempt {
             self.writes.submit_timeout = self.writes.submit_timeout.max(self.slowest * 2);
@@ -178,7 +178,7 @@ impl<'a> Prober<'a> {
             if acknowledged.is_empty() || self.now() >= next_write {
                 acknowledged.push(self.write(probe, read).await?);
                 took = self.latency;
-                // Reads may lag, and a list may have room for only a few elements.
+                // Wait before adding another element: reads may lag, and a list may have room for only a few.
                 if self.has_elements(read) {
                     next_write = self.now() + VISIBILITY;
                 }
@@ -247,8 +247,8 @@ impl<'a> Prober<'a> {
         }
     }
 
-    /// Measures the latency of a write again, in the second probe. The client is known to work by then, so a refusal is no
-    /// error.
+    /// Measures the latency of a write again, after a deterministic run has received its plan. The client is known to
+    /// work by then, so a refused write is no error.
     async fn time_addition(&mut self, probe: Probe, read: &PlannedOperation) -> Nanos {
         let (write, before) = (self.next_write(probe, read), self.writes.latency);
         if self.adapts_timeouts {
@@ -293,7 +293,7 @@ impl<'a> Prober<'a> {
         done
     }
 
-    /// Waits after an operation that did not succeed. The error says why it is not worth another try.
+    /// Waits before a failed operation is retried. If retrying is futile, the error describes the last failures.
     async fn prepare_retry(&mut self, done: Completion) -> Result<(), String> {
         let habits = self.transport.launcher.software().habits();
         if self.is_locked_out() || self.pause().await.is_none() {
@@ -357,7 +357,7 @@ impl<'a> Prober<'a> {
         self.status = self.transport.status.or(self.status);
         let is_unauthorized = self.transport.status.take() == Some(UNAUTHORIZED);
         self.unauthorized = match attempt {
-            // The deadline of an operation may cut its last attempt short.
+            // A timeout changes nothing, because the operation's deadline may have cut its last attempt short.
             Attempt::Elapsed => self.unauthorized,
             Attempt::Unexplained(_) if is_unauthorized => self.unauthorized.or(Some(self.now())),
             _ => None,
@@ -374,7 +374,7 @@ impl<'a> Prober<'a> {
         self.unauthorized.is_some_and(|since| self.now() > since + allowed)
     }
 
-    /// Waits before the next attempt. Returns `None` if the probe's timeout has passed.
+    /// Waits before the next attempt. Returns `None` if the time allowed for the cluster to serve has passed.
     async fn pause(&self) -> Option<()> {
         (self.now() < self.until).then(|| sleep(TICK.into()))?.await;
         Some(())

@@ -22,7 +22,7 @@ use chaos_text::secrets::hidden;
 use std::io;
 use tokio::task::JoinSet;
 
-/// Roughly how many bytes of history the guest of an exact run keeps before it sends them to the host.
+/// Roughly how many bytes of history a deterministic run keeps in its guest before it sends them to the host.
 const HISTORY_IN_GUEST: usize = 4 << 20;
 
 struct Run<'a, 'p> {
@@ -30,7 +30,7 @@ struct Run<'a, 'p> {
     driver: &'a mut Driver<'p>,
     checkpoints: Option<Checkpoints<'a>>,
     plan: &'p Plan,
-    /// The connections of each client, by its number. An entry is `None` before its first use, and while a task has it.
+    /// The connections of each client, by its number. `None` before their first use, and during a request or restart.
     transports: Vec<Option<Box<Transport>>>,
     /// The requests and restarts of clients that are in progress. Each task returns the client's number, its transport, and
     /// the result if it sent a request.
@@ -54,11 +54,11 @@ const TRUNCATED: &str = "the response has no length, and a node went down before
 #[derive(PartialEq, Eq)]
 enum Pause {
     Checkpoint,
-    /// The driver has finished the baseline or the plan.
+    /// The driver has finished the plan, or the operations that precede the faults.
     Done,
 }
 
-/// The source from which an exact run receives the rest of its plan, and the timer for the next part.
+/// The source from which a deterministic run receives the rest of its plan, and the timer for the next part.
 struct Checkpoints<'a> {
     host: &'a mut dyn Host,
     alarm: checkpoints::Alarm,
@@ -70,8 +70,8 @@ impl<'a> Checkpoints<'a> {
     }
 }
 
-/// Runs the plan. In an exact run, `plan` is only its beginning, and `host` supplies the rest. The driver is left in
-/// `driver`, so that the caller can [finish](ending::finish) the run even after an error or a timeout.
+/// Runs the plan. In a deterministic run, `plan` is only its beginning, and `host` supplies the rest. The driver is
+/// left in `driver`, so that the caller can [finish](ending::finish) the run even after an error or a timeout.
 pub async fn run<'p>(
     cluster: &mut Cluster,
     plan: &'p Plan,
@@ -87,7 +87,7 @@ pub async fn run<'p>(
         cluster.nodes.find_name_servers();
     }
     announce(cluster, plan.faults(), 0);
-    // The faults of a script get their indexes only later, but fsyncs must be intercepted from the start.
+    // Tell the disks now which fault to blame: fsyncs are intercepted before a script's faults are announced.
     if let Some(fault) = plan.all_faults().position(Fault::affects_syncs) {
         cluster.nodes.iter().for_each(|node| node.disk.expect(fault));
     }
@@ -105,7 +105,7 @@ pub async fn run<'p>(
     };
     let driver = driver.insert(Driver::new(plan, &booted));
     driver.await_orders();
-    // After a stated deadline the verdict is certain, and a better explanation is not worth minutes of real time.
+    // Missing an explicit `recovery` deadline is already a violation, so do not wait minutes of real time beyond it.
     if plan.has_deadline() && !cluster.context.site.world.is_deterministic() {
         driver.end_overtime();
     }
@@ -167,8 +167,8 @@ fn no_checkpoint(error: io::Error) -> String {
     format!("cannot read the next part of the plan: {error}")
 }
 
-/// Creates the transports of the plan's clients and of the final reader. A client program may take long to start, so each
-/// one first performs a read.
+/// Creates the transports of the plan's clients and of the client that does the final reads. A client program may take
+/// long to start, so each program first performs a read.
 async fn connect(
     cluster: &mut Cluster,
     plan: &Plan,
@@ -200,7 +200,7 @@ async fn connect(
 }
 
 impl Run<'_, '_> {
-    /// Records the baseline, and then executes the plan. Returns the time of the last successful operation.
+    /// Records which operations work before the faults, and executes the plan. Returns the time of the last success.
     async fn drive(mut self, is_pending: bool) -> Result<Nanos, String> {
         self.record_baseline(is_pending).await?;
         if !self.driver.is_idle() {
@@ -229,7 +229,7 @@ impl Run<'_, '_> {
             false => self.driver.record_baseline(self.cluster.now()),
         }
         self.work().await?;
-        // Close the connections of the baseline. A fault would break them, which would fail the first final reads.
+        // Close the connections used so far. A fault would break them while idle, failing the first final reads.
         let connected = self.transports.iter_mut().flatten().filter(|it| it.program.is_none());
         connected.for_each(|transport| transport.disconnect());
         Ok(())
@@ -300,7 +300,7 @@ impl Run<'_, '_> {
             && self.checkpoints.is_none()
             && !self.plan.target.is_test()
         {
-            // Counting the faults is too costly for each event.
+            // Update the status only at intervals, because counting the faults is too costly for each event.
             self.next_status = now + STATUS_INTERVAL;
             self.cluster.overtime.status.set(Some(self.driver.status()));
         }
@@ -338,7 +338,7 @@ impl Run<'_, '_> {
         host.store(&part).map_err(|error| format!("cannot send the history to the host: {error}"))
     }
 
-    /// Receives the next part of the plan in an exact run. Returns false if the host ends the run instead.
+    /// Receives the next part of the plan in a deterministic run. Returns false if the host ends the run instead.
     fn checkpoint(&mut self, ready: Nanos) -> Result<bool, String> {
         let Some(Checkpoints { host, alarm }) = &mut self.checkpoints else { return Ok(true) };
         let (change, next) = host.checkpoint(self.driver.status()).map_err(no_checkpoint)?;
@@ -541,8 +541,8 @@ impl Run<'_, '_> {
         );
         self.broken_reader = None;
         self.hangs = failures.hangs();
-        // After a fault, the reader's program may hang because it waits for a node. A control run decides whether that is
-        // so.
+        // After a fault, the client program of the final reads may hang because it waits for a node, so it is not
+        // blamed here. A re-execution without faults decides that later.
         let is_broken = failures.is_broken() || (self.hangs > 0 && !self.has_injected);
         if is_broken && serving.all(Node::listens) {
             self.broken_reader =
@@ -559,8 +559,8 @@ impl Run<'_, '_> {
         }
     }
 
-    /// Takes a client's transport for a task. The clients of a script and of concurrent reads get theirs here, on first
-    /// use.
+    /// Takes a client's connections for a request or a restart. The clients of a script and of concurrent reads get
+    /// their transport here, on first use.
     fn take_transport(&mut self, client: usize) -> Box<Transport> {
         let Context { site, launcher, .. } = &self.cluster.context;
         self.transports[client].take().unwrap_or_else(|| {

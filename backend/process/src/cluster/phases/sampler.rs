@@ -18,9 +18,9 @@ pub(super) struct Sampler {
     /// Which nodes listened on a port before the faults. It is used for plain processes, which have no health checks.
     listeners: Vec<Sample>,
     has_sampled_services: bool,
-    /// The nodes that take no part in the election, and how often the presumed leader had changed by the last sample.
+    /// The nodes that take no part in the election, and how often the presumed leader had changed at the last sample.
     election: Option<(BTreeSet<NodeId>, u64)>,
-    /// The last execution of the suite.
+    /// The last execution of the project's test suite.
     suite: Option<Finished>,
 }
 
@@ -34,7 +34,7 @@ impl Sampler {
         }
     }
 
-    /// Takes one sample. Returns `None` if the cluster lacks what the stage samples, such as an election or a suite.
+    /// Samples the part of the cluster's health that `stage` names. `None` if there is none, such as no election.
     pub(super) async fn sample(
         &mut self,
         cluster: &mut Cluster,
@@ -63,7 +63,7 @@ impl Sampler {
         Ok(is_sampled.then_some(reading))
     }
 
-    /// Adds the details of the last reading to the logs of nodes.
+    /// Records the details of the last sample in the trace: the suite's results, or the health of each service.
     pub(super) fn note(&mut self, cluster: &mut Cluster, plan: &Plan, samples: &Samples) {
         if let Some(finished) = self.suite.take() {
             suite::note(cluster, plan, finished, samples);
@@ -113,8 +113,8 @@ impl Sampler {
             !outsiders.contains(&node.id) && !node.is_killed() && node.crashed().is_none()
         });
         let live = Vec::from_iter(live.map(|node| node.id));
-        // Poll `status` less often in overtime, except for `one-leader`, to which a stale status would look like two
-        // leaders.
+        // While waiting for a late recovery, poll `status` less often. Not so if `one-leader` is checked, to which a
+        // stale status would look like two leaders.
         if let Some(overdue) = cluster.overtime.overdue()
             && !plan.oracle.checks.contains(&Property::ONE_LEADER)
         {
@@ -129,7 +129,7 @@ impl Sampler {
         reading.steady = if may_recur { STEADY * 5 } else { STEADY };
         reading.outlook = match observer.wrong_rule() {
             Some(reason) => Outlook::Misdescribed(reason),
-            // A leader that has crashed never reports that it steps down, so overtime would not help.
+            // A leader that has crashed never reports that it steps down, so waiting longer than usual would not help.
             None if cluster.has_crashed() || observer.is_in_doubt(&live) => Outlook::UsualTimeOnly,
             None => Outlook::MayRecover,
         };
@@ -144,7 +144,7 @@ fn listeners(cluster: &Cluster) -> Vec<Sample> {
     cluster.nodes.iter().map(|node| Sample::new(Probe::Listens, node.id, result(node))).collect()
 }
 
-/// The nodes of roles that take no part in the election, such as a gateway: none of them has ever reported on it.
+/// The nodes that take no part in the election, such as gateways: no node with their role has reported on it.
 fn outsiders(cluster: &Cluster, plan: &Plan) -> BTreeSet<NodeId> {
     let role = |node| Some(&plan.target.server()?.role_of(node)?.name);
     let trace = cluster.context.recorder.trace().iter();

@@ -1,4 +1,4 @@
-//! Runs the project's own tests twice before the faults, and samples them after the faults.
+//! Runs the project's own test suite twice before the faults, and again after them to see whether it still passes.
 
 use super::{suspects, template};
 use crate::cluster::commands::{Finished, SuiteBaseline};
@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// A suite that takes longer than this starts before the faults, so that they can also hit its later tests.
 const SLOW: Nanos = Nanos::from_secs(4);
 
-/// Runs the suite twice without faults, and records which tests pass. It fails if the suite as a whole does.
+/// Runs the suite twice without faults, and records which tests pass. Fails unless the suite or some test passes.
 pub(super) async fn record(cluster: &mut Cluster, command: &TestCommand) -> Result<(), String> {
     let (mut passed, mut excluded, mut took) = (BTreeSet::new(), BTreeSet::new(), Nanos::ZERO);
     for which in ["", " when it runs a second time"] {

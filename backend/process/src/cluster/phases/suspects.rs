@@ -10,7 +10,7 @@ use chaos_text::text::without_colours;
 
 /// How many lines of a log are quoted. Lines stay whole, because a part of a secret would not be recognized and hidden.
 const LINES: usize = 2;
-/// The name of each command of `setup`, which marks that command's lines in the log of its node.
+/// The name given to each command of `setup`. It prefixes that command's lines in the log of its node.
 pub(super) const SETUP_COMMAND: &str = "the command";
 
 /// Fails if a node has crashed. It is meant for the time before the setup is complete.
@@ -42,8 +42,8 @@ fn report_since(cluster: &mut Cluster, last_success: Nanos) {
     }
 }
 
-/// Reports the suspects if the cluster has not recovered from the faults. After a crash or another violation that is
-/// needless, because the finding names its node.
+/// Reports the nodes that look broken, if the cluster has not recovered from the faults. After a crash or another
+/// violation that is needless, because the violation already names its node.
 pub(super) fn report_if_down(cluster: &mut Cluster, driver: &Driver<'_>, last_success: Nanos) {
     if driver.has_not_recovered() && !cluster.has_crashed() && !cluster.overtime.is_cancelled() {
         report_since(cluster, last_success);

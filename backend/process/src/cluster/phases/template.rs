@@ -9,8 +9,8 @@ use chaos_plan::plan::template::{CommandKind, TestCommand};
 use std::collections::BTreeMap;
 use std::future::pending;
 
-/// Runs the plan's command of this kind, if it has one. If the command has no result, the run ends, because later commands
-/// may depend on it.
+/// Runs the plan's test command of this kind, if it has one. If the command neither passes nor fails, the run ends with
+/// an error, because later commands may depend on it.
 pub(super) async fn run(
     cluster: &mut Cluster,
     plan: &Plan,
@@ -21,7 +21,7 @@ pub(super) async fn run(
     else {
         return Ok(());
     };
-    // A `finally_` command may assume that all driver commands have finished, so it is skipped if one has not.
+    // An Antithesis `finally_` command may assume that all earlier commands have finished, so skip it if one has not.
     if kind == CommandKind::Finally && cluster.commands.has_unfinished() {
         let (name, result) = (command.name.clone(), CommandResult::Skipped);
         let end = CommandEnd {
@@ -57,7 +57,6 @@ pub(super) async fn execute(
     Ok(cluster.commands.take_last().expect("it has ended"))
 }
 
-/// Kills the commands that still run.
 pub(super) async fn interrupt(cluster: &mut Cluster) -> Result<(), String> {
     cluster.commands.interrupt();
     finish(cluster).await

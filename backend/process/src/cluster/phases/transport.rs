@@ -26,18 +26,18 @@ pub(super) struct Transport {
     opened: BTreeMap<NodeId, Nanos>,
     /// The startup time of the client's program. `None` unless the client is a program of the user's.
     pub(super) program: Option<Nanos>,
-    /// The first response that broke the protocol. It makes the run unknown.
+    /// The first response that broke the protocol. It makes the run's verdict unknown.
     pub(super) malformed: Option<String>,
-    /// The failures of the client program since its last response. They are shared, so that the boot can watch them while
-    /// its probe borrows the transport.
+    /// The failures of the client program since its last response. They are shared, so that the boot can watch them
+    /// while a request borrows the transport.
     pub(super) failures: Rc<RefCell<ClientFailures>>,
     /// The HTTP status of the last attempt.
     pub(super) status: Option<u16>,
     /// See [`chaos_system::Client::may_be_truncated`].
     pub(super) may_be_truncated: bool,
-    /// See [`chaos_system::Client::server`]. It is set only by a success.
+    /// The node that served the last attempt, if that succeeded: see [`chaos_system::Client::server`].
     pub(super) served_by: Option<NodeId>,
-    /// The [changes](crate::cluster::nodes::Nodes::changes) of nodes before the last attempt.
+    /// The [count of node starts and exits](crate::cluster::nodes::Nodes::changes) before the last attempt.
     pub(super) node_changes: u64,
     /// The last node that got a request, with the [transcript](chaos_system::Client::transcript).
     pub(super) transcript: Option<(NodeId, (String, Option<String>))>,
@@ -95,16 +95,16 @@ impl Transport {
         self.links.fill_with(|| None);
     }
 
-    /// Whether a request is a removal that can use any connection. If its outcome were unknown, it would excuse a lost
-    /// element. The clients of known systems are excluded, because they may tie a session to their connection.
+    /// Whether the request removes an element, so that an unknown outcome would hide the loss of that element from the
+    /// checker. False for clients of known systems and client programs, which may tie a session to their connection.
     fn may_excuse_loss(&self, request: &Request) -> bool {
         self.site.spec.target.server().is_some()
             && self.program.is_none()
             && is_removal(&request.op.f)
     }
 
-    /// Closes a connection to a process that has died, if the request [may excuse a loss](Transport::may_excuse_loss). On
-    /// that connection its outcome would be unknown, although nothing can receive it.
+    /// Before a [removal](Transport::may_excuse_loss), closes the connection if the process at its other end has died.
+    /// On that connection the removal's outcome would be unknown, although nothing can receive the request.
     pub(super) fn drop_dead_link(
         &mut self,
         node: NodeId,

@@ -2,8 +2,8 @@
 //!
 //! [`Cluster::wait`] waits for a condition, [`Cluster::until`] for a future, and [`Cluster::sleep`] for a time.
 //!
-//! Virtual time is cheap, so an exact run extends the deadlines of its boot for a *slow start*: a node that runs but does
-//! not listen yet. A node that listens and does not serve gets no extension, because a wrong workload is more likely.
+//! Virtual time is cheap, so a deterministic run extends its boot deadlines for a *slow start*: a node that runs but
+//! does not listen yet. A node that listens and does not serve gets no extension, since a wrong workload is likelier.
 
 use crate::cluster::context::TICK;
 use crate::cluster::nodes::Node;
@@ -22,15 +22,15 @@ pub(super) enum Limit {
     Time(Nanos),
     /// A deadline of the boot. The condition is polled, because no event shows that a node has opened a port.
     Polled(Nanos),
-    /// A deadline of the boot for what nodes announce. Until then the condition is checked after each event, and decides
-    /// by itself whether a crash ends the wait.
+    /// A boot deadline for a condition that nodes announce in their output. Until the deadline, the condition is
+    /// checked after each event, and a crash ends the wait only if the condition says so.
     Announced(Nanos),
 }
 
 impl Cluster {
     /// Waits until the condition holds, a node crashes or the limit passes. Returns whether the condition was met.
     ///
-    /// A slow start extends a deadline until `patience` after the last node began to listen.
+    /// In virtual time, a boot deadline is extended until one boot timeout after the last node began to listen.
     pub(super) async fn wait(
         &mut self,
         limit: Limit,
@@ -83,8 +83,8 @@ impl Cluster {
         self.until(sleep(time.into()), |_| false).await.map(drop)
     }
 
-    /// Waits for a slow start after a request of the boot has timed out. Returns whether more than `known` nodes listen
-    /// by then, so that the request is worth another try, and updates `known` if so.
+    /// After a request of the boot has timed out, waits for nodes that do not listen yet. Returns whether more than
+    /// `known` nodes listen by then, so that the request is worth another try, and updates `known` if so.
     pub(super) async fn await_new_listener(&mut self, known: &mut usize) -> Result<bool, String> {
         let has_grown = |cluster: &Cluster| cluster.nodes.listening() > *known;
         let has_more =
@@ -100,12 +100,12 @@ impl Cluster {
         self.context.launcher.software().habits().boot_timeout
     }
 
-    /// Whether the run is in virtual time, and has not used up its overtime.
+    /// Whether the boot may wait longer for slow nodes: only in virtual time, and only up to a fixed limit.
     pub(super) fn allows_slow_start(&self) -> bool {
         self.context.site.world.is_deterministic() && self.now() < Overtime::LIMIT
     }
 
-    /// A boot that a fault has hit gets no extension: it continues as a run, which has its own overtime.
+    /// If a fault has hit the boot, deadlines are not extended here, because the driver then waits for the recovery.
     fn extends_deadlines(&self) -> bool {
         self.allows_slow_start() && !self.faults.have_hit_boot()
     }

@@ -1,18 +1,18 @@
-//! Whether a worker keeps sending, as it does when it polls a queue. It has no port at which it could be asked, and
-//! its process may outlive the thread that does the work.
+//! Detects whether a worker keeps sending packets, as it does when it polls a queue. That is its only sign of life: a
+//! worker has no port to query, and its process may outlive the thread that does the work.
 
 use chaos_node::Nanos;
 
-/// Anything shorter may be a single exchange, such as the opening or closing of a connection.
+/// How long traffic must last to count as polling. Shorter traffic may be a single exchange, such as a handshake.
 const SUSTAINED: Nanos = Nanos::from_millis(1500);
-/// A worker that only sends a heartbeat now and then does not poll.
+/// Packets that are further apart than this are occasional heartbeats, and do not count as polling.
 const LONGEST_PAUSE: Nanos = Nanos::from_secs(5);
 
-/// The traffic of a node since some time.
+/// The TCP segments that a node has sent during a period of observation.
 #[derive(Debug, Default)]
 pub(super) struct Activity {
     segments: Option<u64>,
-    /// When that number first and last grew.
+    /// When the count of sent segments first and last grew.
     span: Option<(Nanos, Nanos)>,
 }
 

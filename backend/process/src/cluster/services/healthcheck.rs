@@ -14,19 +14,19 @@ use std::fs::File;
 use std::io::{self, Read};
 use std::rc::Rc;
 
-/// The pauses while chaos waits double from the first to the second.
+/// While chaos waits for a first success, the pause between checks doubles from the first value up to the second.
 const PAUSES: (Nanos, Nanos) = (Nanos::from_millis(100), Nanos::from_secs(1));
 /// Bytes of a check's output that are kept.
 const MOST_OUTPUT: usize = 4 << 10;
 
-/// The health of one start of a container.
+/// The health of a container since it last started.
 #[derive(Default)]
 pub(super) struct HealthCheck {
-    /// With its output, and the time at which it began.
+    /// The check in progress: its process, its output, and the time at which it began.
     running: Option<(Rc<NodeProcess>, File, Nanos)>,
     output: Vec<u8>,
     is_healthy: bool,
-    /// In a row.
+    /// The number of consecutive failed checks.
     failures: u32,
     last_failure: Option<String>,
     /// When the last check ended, or the container started.
@@ -39,7 +39,7 @@ impl HealthCheck {
         HealthCheck { idle_since: now, ..HealthCheck::default() }
     }
 
-    /// The error says why it is not healthy.
+    /// `Ok` if the container is healthy. The error says how its health check has failed.
     pub(super) fn status(&self) -> Result<(), String> {
         match &self.last_failure {
             _ if self.is_healthy => Ok(()),
@@ -77,7 +77,7 @@ impl HealthCheck {
         self.running.is_none() && now >= self.idle_since + check.interval().min(pause)
     }
 
-    /// Returns the process, which faults of the container must reach, too.
+    /// Tracks a check that was just spawned. Returns its process, so that faults of the container can hit it too.
     fn begin(
         &mut self,
         check: &Check,
@@ -92,7 +92,7 @@ impl HealthCheck {
         Some(process)
     }
 
-    /// Looks after the check that runs. Returns whether the status has changed.
+    /// Polls the check in progress for its result or timeout. Returns whether the container's health has changed.
     fn poll(&mut self, check: &Check, now: Nanos) -> bool {
         let Some((process, output, began)) = &self.running else { return false };
         let (was_healthy, status) = (self.is_healthy, process.try_wait());
@@ -123,8 +123,8 @@ impl HealthCheck {
     }
 }
 
-/// A check that runs before Docker would run it must wait until the server listens. RabbitMQ's would otherwise create the
-/// server's cookie file, as root.
+/// Whether to hold back a check that Docker would not run yet, because the server does not listen. RabbitMQ's check
+/// would otherwise create the server's cookie file, as root.
 fn is_too_early(node: &Node, check: &Check, now: Nanos) -> bool {
     let has_ports = node.service.as_ref().is_some_and(|it| !it.lifecycle.ports.is_empty());
     has_ports

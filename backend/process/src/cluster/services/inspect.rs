@@ -11,20 +11,20 @@ use std::net::SocketAddr;
 
 /// How often services are inspected while chaos waits for them.
 pub const POLL: Nanos = Nanos::from_millis(200);
-/// From here on Linux chooses ports, and another one at each start.
+/// The first ephemeral port. Linux chooses such ports anew at each start, so they need not be the same after a fault.
 const EPHEMERAL: u16 = 32_768;
 
 /// The error says why a node is not healthy yet.
 pub type Health = Result<(), String>;
 
-/// Ids with the names of their programs.
+/// Process ids with the names of their programs.
 pub type Processes = BTreeSet<(i32, String)>;
 
 pub fn service(node: &Node) -> &Service {
     node.service.as_ref().expect("all nodes of a cluster are services, or none")
 }
 
-/// Why a node does not run, or not for long.
+/// Describes why a service is down or keeps restarting.
 pub fn exit(node: &Node) -> String {
     match (node.crashed(), &service(node).last_exit) {
         (None, _) if node.awaits_dependencies() => {
@@ -51,7 +51,7 @@ pub fn closed(node: &Node, port: u16) -> String {
     }
 }
 
-/// The owner of a network also has those of its sidecars, because it declares their ports.
+/// The addresses on which a service listens. Those of a sidecar also count for the container whose network it shares.
 fn addresses(node: &Node) -> BTreeSet<SocketAddr> {
     if service(node).lifecycle.is_sidecar {
         return own_listeners(&node.processes());
@@ -59,7 +59,7 @@ fn addresses(node: &Node) -> BTreeSet<SocketAddr> {
     node.listeners()
 }
 
-/// The fixed ports on which other nodes can reach it.
+/// The ports on which other nodes can reach a service, without ephemeral ports that it does not declare.
 pub fn ports(node: &Node) -> BTreeSet<u16> {
     let reachable =
         addresses(node).into_iter().filter(|it| !it.ip().is_loopback()).map(|it| it.port());
@@ -68,7 +68,7 @@ pub fn ports(node: &Node) -> BTreeSet<u16> {
         .collect()
 }
 
-/// The programs below the process that chaos started. Forks come and go with connections, and `sleep` does no work.
+/// The programs that a service runs, without mere forks, which come and go with connections, and without `sleep`.
 pub fn processes(node: &Node) -> Processes {
     let below = node.leaders().into_iter().flat_map(|leader| family(leader).into_iter().skip(1));
     below.filter_map(|pid| Some((pid, program(pid).filter(|name| name != "sleep")?))).collect()
@@ -77,10 +77,10 @@ pub fn processes(node: &Node) -> Processes {
 /// Connections, each with the name of the service at its other end.
 pub type Peers = BTreeSet<(String, Connection)>;
 
-/// The connections of a worker to servers. A server that has lost its power or timed out has forgotten its end.
+/// The connections of a worker (a service without ports) that both ends know. A server forgets its end in a power cut.
 pub fn peers(context: &Context, nodes: &Nodes, worker: &Node) -> Peers {
     let of = |node: &Node| node.leaders().first().copied().map_or_default(connections);
-    // The kernel lists the sockets of a whole network namespace.
+    // Skip sidecars: the kernel lists sockets per network namespace, which a sidecar shares with another container.
     let has_network = |node: &Node| !service(node).lifecycle.is_sidecar;
     let is_server = |node: &Node| !service(node).baseline.ports.is_empty();
     let mut peers = Peers::new();

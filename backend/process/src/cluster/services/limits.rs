@@ -15,24 +15,24 @@ use chaos_node::Nanos;
 use chaos_property::Crash;
 
 const MEMORY_INTERVAL: Nanos = Nanos::from_millis(200);
-/// Without a limit, samples only update the cgroup files.
+/// The sampling interval without a memory limit, when samples only update the container's emulated cgroup files.
 const UNLIMITED_INTERVAL: Nanos = Nanos::from_secs(5);
-/// CPU time that was not used is saved for one period of the kernel's scheduler.
+/// A container can save up unused CPU quota for this long, which is one period of the kernel's scheduler.
 const CPU_PERIOD: Nanos = Nanos::from_millis(100);
-/// Many threads may use seconds between two samples. A cgroup would have spread the wait over many periods.
+/// Caps one throttling pause. Threads may use seconds of CPU between samples, which a cgroup would have spread out.
 const LONGEST_WAIT: Nanos = Nanos::from_secs(1);
 
-/// What one start of a container has used.
+/// The memory and CPU time that a container has used since it last started.
 #[derive(Debug, Default)]
 pub(super) struct Usage {
     next_sample: Nanos,
-    /// A child of `vfork` counts its parent's memory again for a moment, so one sample is not enough.
+    /// Whether the last sample exceeded the memory limit. A kill takes two, since `vfork` briefly doubles the count.
     was_above: bool,
     /// The CPU time at the last sample.
     cpu: Nanos,
-    /// When the limit will have allowed that much.
+    /// The time at which the CPU quota will have paid for the CPU time used so far. The container waits until then.
     allowed_at: Nanos,
-    /// What its cgroup files say.
+    /// The usage that the container's emulated cgroup files show.
     shown: Used,
 }
 
@@ -42,7 +42,7 @@ enum Memory {
     Exceeded(u64),
 }
 
-/// A container has exceeded its limit of memory. Both are in bytes.
+/// A container has exceeded its memory limit. Both fields are in bytes.
 pub struct OutOfMemory {
     used: u64,
     limit: u64,
@@ -73,9 +73,9 @@ impl Usage {
             return None;
         }
         let (now, site, leader) = (context.now(), &context.site, *node.leaders().first()?);
-        // The leader is chaos itself.
+        // Skip the top process, which belongs to chaos and not to the container.
         let processes = || family(leader).split_off(1);
-        // Computing takes no time in an exact run.
+        // A deterministic run needs no throttling, because computing takes no virtual time.
         if !site.world.is_deterministic() && self.is_throttled(limits, now, processes) {
             node.hold(Hold::Throttled);
         } else {
@@ -84,7 +84,7 @@ impl Usage {
         match self.memory(limits, now, processes) {
             Memory::NotSampled => {}
             Memory::Within(used) => {
-                // The time of an orphan that nobody waits for is lost, but the counter must not decrease.
+                // The CPU time of an unreaped orphan drops out of the sum, but the cgroup's counter must not decrease.
                 let cpu =
                     self.shown.cpu.max(processes().into_iter().filter_map(cpu_with_children).sum());
                 let used = Used { memory: used, cpu };
@@ -112,7 +112,7 @@ impl Usage {
         let processes = processes();
         let sum =
             |of: fn(i32) -> Option<u64>| processes.iter().filter_map(|pid| of(*pid)).sum::<u64>();
-        // The exact figure walks the page tables.
+        // Sum the resident sizes first. The exact, proportional sizes are costly, since they walk the page tables.
         let used = Some(sum(resident_memory))
             .filter(|it| *it <= limit)
             .unwrap_or_else(|| sum(proportional_memory));
@@ -125,7 +125,7 @@ impl Usage {
         Memory::Within(used.min(limit))
     }
 
-    /// Whether it must wait, because it has used more than its share of CPU time.
+    /// Whether the container must be suspended, because it has used more than its quota of CPU time.
     fn is_throttled(
         &mut self,
         limits: Limits,

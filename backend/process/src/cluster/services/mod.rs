@@ -43,13 +43,13 @@ impl Services {
         self.monitors.entry(id).or_default()
     }
 
-    /// A node is about to start.
+    /// Forgets the health and the resource usage of a node that is about to start.
     pub(super) fn reset(&mut self, id: NodeId, now: Nanos) {
         let monitor = self.monitor(id);
         (monitor.health, monitor.usage) = (HealthCheck::new(now), Usage::default());
     }
 
-    /// From now on health checks run at their own intervals.
+    /// Ends the frequent health checks of the boot. From here on, checks run at their configured intervals.
     pub(super) fn booted(&mut self) {
         self.awaits_health = false;
     }
@@ -69,7 +69,7 @@ impl Services {
         }
     }
 
-    /// The caller must kill a node that is out of memory.
+    /// Enforces a container's CPU and memory limits. The caller must kill a node that is out of memory.
     pub(super) fn enforce_limits(
         &mut self,
         context: &Context,
@@ -78,7 +78,7 @@ impl Services {
         self.monitor(node.id).usage.enforce(context, node)
     }
 
-    /// Whether a node is a finished job, or runs, has what `listens` stands for, and passes its health check.
+    /// Whether a node is a finished job, or runs and passes both the caller's test `listens` and its health check.
     pub(super) fn health(&self, node: &Node, listens: Health, now: Nanos) -> Health {
         let service = service(node);
         if service.is_done {
@@ -86,12 +86,12 @@ impl Services {
         } else if !node.has_processes() || service.may_be_looping(now) {
             return Err(exit(node));
         }
-        // First the port: while a database initializes itself, a temporary server passes the usual checks.
+        // Require the port too: while a database initializes, a temporary server passes the usual health checks.
         listens?;
         service.lifecycle.check.as_ref().map_or(Ok(()), |_| self.monitors[&node.id].health.status())
     }
 
-    /// What works at a node with these peers now, and why the rest of what is `required` does not.
+    /// Samples a service's health: what works now, and why each missing port, process or peer in `required` does not.
     pub(super) fn samples(
         &self,
         node: &Node,
@@ -145,11 +145,11 @@ impl Services {
         all
     }
 
-    /// Samples the traffic of the nodes without ports. With `restarts` they forget what came before.
+    /// Samples the traffic of the services without ports. `restarts` discards the earlier samples.
     pub(super) fn sample_activity(&mut self, nodes: &Nodes, restarts: bool, now: Nanos) {
         for node in nodes.iter() {
             let Some(service) = &node.service else { continue };
-            // The kernel counts the segments of a whole network namespace.
+            // Skip sidecars too, because the kernel counts TCP segments per network namespace, which they share.
             if !service.baseline.ports.is_empty() || service.lifecycle.is_sidecar {
                 continue;
             }
@@ -163,7 +163,7 @@ impl Services {
         }
     }
 
-    /// The state of a node that has these processes.
+    /// The present state of a service: its ports, its programs among `processes`, and whether it polls.
     pub(super) fn state(&self, node: &Node, processes: Processes) -> ServiceState {
         let mut state = ServiceState {
             is_job: service(node).is_done,

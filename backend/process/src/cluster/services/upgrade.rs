@@ -13,7 +13,7 @@ use chaos_node::NodeId;
 use chaos_plan::faults::upgrade;
 
 impl Services {
-    /// The nemesis has changed the version of this node.
+    /// Notes that an upgrade or a rollback has changed this node's version, and lets a finished job run again.
     pub fn version_changed(&mut self, node: &mut Node) {
         let is_upgraded = node.is_upgraded();
         if let Some(service) = &mut node.service {
@@ -22,7 +22,7 @@ impl Services {
         }
     }
 
-    /// Gives a node that is down the definition of its version. Returns whether the node must wait for its dependencies.
+    /// Gives a stopped node the Compose definition of its version. Returns whether it must wait for its dependencies.
     pub fn define(context: &Context, nodes: &mut Nodes, id: NodeId) -> bool {
         let is_upgraded = nodes[id].is_upgraded();
         let Some(service) = &mut nodes[id].service else { return false };
@@ -72,7 +72,7 @@ impl<'a> Progress<'a> {
         self.nodes.iter().filter_map(with_condition).collect()
     }
 
-    /// Its direct and indirect dependencies. Definitions of different versions may form a cycle.
+    /// A node's direct and indirect dependencies. They may form a cycle while services have different versions.
     fn ancestors(&self, node: &'a Node) -> Vec<&'a Node> {
         let (mut found, mut next) = (vec![node], 0);
         while let Some(&node) = found.get(next) {
@@ -86,12 +86,12 @@ impl<'a> Progress<'a> {
         found.split_off(1)
     }
 
-    /// Whether the file changes this node, and its turn is still to come.
+    /// Whether the upgrade or rollback changes this node, and has not reached it yet.
     fn is_outdated(&self, node: &Node) -> bool {
         node.is_upgraded() != self.is_upgrade && service(node).has_two_versions()
     }
 
-    /// Whether this is a job that the nemesis leaves out, and that has not run for the present version of the project.
+    /// Whether this is a job that the nemesis does not upgrade itself, and that has not run for the target version.
     fn is_outdated_job(&self, node: &Node) -> bool {
         let server = self.context.site.spec.target.server();
         let is_left_out = match service(node).has_two_versions() {
@@ -101,7 +101,7 @@ impl<'a> Progress<'a> {
         is_left_out && node.is_upgraded() != self.is_upgrade
     }
 
-    /// A job that a container waits for is due in any case, so that the two cannot block each other.
+    /// The finished jobs to run again now. A job that a container waits for is due at once, to avoid a deadlock.
     fn due_jobs(&self) -> Vec<NodeId> {
         let is_awaited = |job: &Node| {
             let waiting = self.nodes.iter().filter(|node| node.awaits_dependencies());
@@ -132,7 +132,7 @@ impl<'a> Progress<'a> {
             && !self.ancestors(node).iter().any(awaits_job)
     }
 
-    /// Compose also holds back the dependents of a running service whose job runs again.
+    /// Whether `ancestor` waits for a job to complete. Compose then holds back the dependents of `ancestor` too.
     fn ancestor_awaits_job(&self, ancestor: &Node) -> bool {
         let is_running = |(job, condition): (&Node, Condition)| {
             condition == Condition::Completed && !service(job).is_done

@@ -1,7 +1,7 @@
-//! `at_most_once`: any message or job may be lost. No message is made up or delivered twice, and of those that
-//! are sent after the faults, several arrive, and at least one in each queue.
+//! `at_most_once`: any message or job may be lost, but none is made up or delivered twice. Of the messages that are
+//! sent after the faults, several must arrive, and at least one in each queue.
 //!
-//! The usual properties decide that, after each message that need not arrive has got an unknown outcome.
+//! The usual properties check this, on a history in which each send that may be lost has an unknown outcome.
 
 use super::Excused;
 use chaos_checker::{EventType, Value};
@@ -17,7 +17,7 @@ struct Message<'a> {
     has_arrived: bool,
 }
 
-/// The execution as this property must see it.
+/// The execution with an unknown outcome for each send that may be lost, if `at_most_once` weakens this property.
 pub(crate) fn apply<'a>(
     plan: &Plan,
     property: Property,
@@ -31,7 +31,7 @@ pub(crate) fn apply<'a>(
     let (mut optional, messages) = (BTreeMap::new(), sent(execution));
     let working = working_queues(plan, &messages);
     for Message { send, follows_faults, has_arrived } in messages {
-        // Without a baseline, the drain sends no further messages, so a queue may have lost its only one.
+        // A plan without a baseline sends no extra messages after the faults, so one working queue must suffice.
         let works = working.contains(&send.key())
             || (plan.baseline.operations.is_empty() && !working.is_empty());
         if !follows_faults || (works && !has_arrived) {
@@ -47,7 +47,7 @@ pub(crate) fn apply<'a>(
     Cow::Owned(execution)
 }
 
-/// None works if fewer messages than a streak have arrived, and more were lost.
+/// The queues that have delivered after the faults. Empty if under `streak` messages arrived and over `streak` did not.
 fn working_queues(plan: &Plan, messages: &[Message<'_>]) -> BTreeSet<Value> {
     let recent = messages.iter().filter(|message| message.follows_faults);
     let (arrived, lost): (Vec<_>, Vec<_>) = recent.partition(|message| message.has_arrived);
@@ -61,7 +61,7 @@ fn working_queues(plan: &Plan, messages: &[Message<'_>]) -> BTreeSet<Value> {
 }
 
 pub(super) fn excused(execution: &Execution) -> Excused {
-    // For each queue that has delivered again, its losses since the last arrival. Those may only be late.
+    // `missing` counts each recovered queue's losses since its last delivery. They count only once another arrives.
     let (mut all, mut missing, mut without_fault) = (sent(execution), BTreeMap::new(), 0);
     all.retain(|message| message.send.ok().is_some());
     for message in all.iter().filter(|message| message.follows_faults) {
@@ -80,7 +80,7 @@ pub(super) fn excused(execution: &Execution) -> Excused {
     }
 }
 
-/// In the order of their calls, whatever their outcome.
+/// All messages and jobs that clients sent, in the order of their calls and whatever their outcome.
 fn sent(execution: &Execution) -> Vec<Message<'_>> {
     let mut operations = Timeline::of(execution).operations;
     let has_acks = operations.iter().any(|operation| operation.call.f == "ack");
@@ -92,7 +92,7 @@ fn sent(execution: &Execution) -> Vec<Message<'_>> {
         };
     let arrived: BTreeSet<_> = operations.iter().filter_map(arrival).collect();
     operations.retain(|send| ["enqueue", "submit"].contains(&&*send.call.f));
-    // A workload without faults sends none at its end.
+    // If no send succeeded after the faults, as in a workload without faults, all sends count as after them.
     let last = operations.iter().rfind(|send| send.ok().is_some());
     let last = last.map_or(0, |send| send.call.time.0);
     let healed = execution.phases.healed.filter(|healed| healed.0 <= last).unwrap_or_default();

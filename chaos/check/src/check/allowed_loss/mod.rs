@@ -8,13 +8,13 @@ use chaos_plan::plan::{AllowedLoss, Plan};
 use chaos_property::Execution;
 use serde::{Deserialize, Serialize};
 
-/// How much a weaker promise has excused, in one run or in several.
+/// How many losses the workload's `may_lose` or `at_most_once` has allowed, in one run or in several.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Excused {
     pub promise: AllowedLoss,
     /// The acknowledged writes that preceded a crash, or the accepted messages.
     pub acknowledged: u64,
-    /// Those that a crash was allowed to lose, or that never arrived.
+    /// How many of the acknowledged writes a crash was allowed to lose, or how many of the messages never arrived.
     pub excused: u64,
     /// The messages that were lost after the faults, between two that arrived.
     pub without_fault: u64,

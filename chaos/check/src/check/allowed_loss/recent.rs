@@ -1,7 +1,7 @@
-//! `may_lose`: at a crash or a failover, each key may return to a value that it had within the window before.
+//! `may_lose`: at a crash or a failover, each key may roll back to a value that it had within the allowed window.
 //!
-//! [`rollback`] defines and checks that, and calls both a crash. This file decides which faults can cause one, and where
-//! their windows begin. chaos cannot see a failover, so in a store that has a standby any fault may have caused one.
+//! [`rollback`] checks that, and calls both events a crash. This file decides which faults can cause a crash, and when
+//! each window begins. chaos cannot see a failover, so in a store with a standby any fault may have caused one.
 
 use super::Excused;
 use crate::check::{NO_TRAFFIC, anomaly};
@@ -27,7 +27,7 @@ pub(crate) fn check(plan: &Plan, run: &Run<'_>, window: Nanos) -> Verdict {
         return usual();
     }
     let explain = |crashes: &[Crash]| rollback::check(kind, &history, crashes, run.budget);
-    // Failovers multiply the choices of the search, and most histories need none.
+    // Try without failovers first: they multiply the choices of the search, and most histories are valid without them.
     if plain != crashes && matches!(explain(&plain), Ok(Explained::All)) {
         return Verdict::Valid;
     }
@@ -93,7 +93,7 @@ fn violation(
     Verdict::contradicted(flaw, summary, &Vec::from_iter(missed.iter().chain([wrong])))
 }
 
-/// Whether one of these crashes may have lost it.
+/// Whether one of these crashes was allowed to lose the write.
 fn is_recent(write: &Operation<'_>, crashes: &[Crash]) -> bool {
     let end = write.end.unwrap_or(write.call).time;
     crashes.iter().any(|crash| crash.since <= end && write.call.time <= crash.to)
@@ -115,7 +115,7 @@ pub(super) fn excused(plan: &Plan, execution: &Execution, window: Nanos) -> Excu
     }
 }
 
-/// In order of time. Those that overlap are cut into pieces.
+/// The periods in which a fault may have rolled data back, in order of time. Overlapping periods are cut into pieces.
 fn crashes(plan: &Plan, execution: &Execution, window: Nanos, with_failovers: bool) -> Vec<Crash> {
     let (faults, mut spans) = (of_store(plan, execution), Vec::new());
     for fault in &faults {
@@ -155,8 +155,8 @@ fn members(plan: &Plan, execution: &Execution) -> BTreeSet<NodeId> {
     all.filter(|node| node.0 <= plan.serving() || !silent.contains(node)).collect()
 }
 
-/// Whether one node could replace another. Nothing replaces the only node that clients ask, so an application with one
-/// database has no standby.
+/// Whether one node could take over from another. If clients talk to only one node, nothing can replace that node, so
+/// an application with one database has no standby.
 fn can_fail_over(plan: &Plan, execution: &Execution) -> bool {
     let has_single_entry = plan.serving() == 1 && !plan.target.has_client_program();
     members(plan, execution).len() >= 2 + usize::from(has_single_entry)
@@ -174,13 +174,13 @@ fn of_store<'a>(plan: &Plan, execution: &'a Execution) -> Vec<&'a FaultRecord> {
     execution.faults.iter().filter(concerns).collect()
 }
 
-/// Whether it found its node dead or paused already. It then has no victim, but keeps that node so until its own end.
+/// Whether a fault found its node already dead or paused. It then has no victim, but prolongs that outage.
 fn prolongs(fault: &FaultRecord) -> bool {
     fault.applied.is_none() && outage(fault).is_some() && fault.detail.skipped.is_none()
 }
 
-/// A node cannot flush or replicate while it or its peer is down, paused, cut off or without a disk. So the time of
-/// faults does not count.
+/// When the `window` of writes that a crash at `time` may lose begins. Time under faults does not use up the window,
+/// because a node cannot flush or replicate while it or its peer is down, paused, cut off or without a disk.
 fn start_of(window: Nanos, time: Nanos, faults: &[&FaultRecord]) -> Nanos {
     let span = |fault: &&FaultRecord| {
         Some((

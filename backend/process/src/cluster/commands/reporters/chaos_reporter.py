@@ -44,7 +44,7 @@ class Reporter:
                 # A missing fixture has an `errorstring`.
                 text = getattr(report.longrepr, "errorstring", "").split("\n")[0] or report.longreprtext.split("\n")[-1]
             message = text[:1000].encode(errors="replace").decode()
-        # An expected failure was executed.
+        # A test marked `xfail` that fails has run, so it counts as passed although pytest says skipped.
         is_expected = report.skipped and report.when == "call" and hasattr(report, "wasxfail")
         outcome = "passed" if is_expected else report.outcome
         if hasattr(getattr(report, "context", None), "kwargs"):
@@ -53,14 +53,14 @@ class Reporter:
                 return
             self.with_failed_subtests.add(report.nodeid)
         elif report.nodeid in self.with_failed_subtests:
-            # pytest counts the test as a further failure, but may mark it only after this hook.
+            # pytest fails a test whose subtest has failed, but may mark it so only after this hook.
             self.with_failed_subtests.remove(report.nodeid)
             outcome = "failed"
         self.emit(name=report.nodeid, outcome=outcome, message=message, seconds=getattr(report, "duration", None))
 
     def subtest_name(self, report: Any) -> str:
         parts = [] if report.context.msg is None else [str(report.context.msg)]
-        # An address differs from run to run.
+        # Leave memory addresses out of the name, because they differ from run to run.
         parts += [f"{key}={value}" for key, value in report.context.kwargs.items() if " at 0x" not in str(value)]
         name = f"{report.nodeid}/{','.join(parts) or 'subtest'}"[:1000].encode(errors="replace").decode()
         number = self.subtests[name] = self.subtests.get(name, 0) + 1
@@ -89,6 +89,6 @@ class Reporter:
         self.emit(name=nodeid)
 
     def pytest_runtest_logreport(self, report: Any) -> None:
-        # An attempt that a plugin repeats has none of these outcomes.
+        # A failed attempt that a plugin will retry has none of these outcomes, and so is not reported.
         if report.failed or report.skipped or (report.passed and report.when == "call"):
             self.result(report)

@@ -9,15 +9,15 @@ use std::path::{Component, Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use std::{fs, thread};
 
-/// The reports that the user has named.
+/// The JUnit XML reports that the user has named with a glob.
 pub struct NamedReports {
-    /// An absolute glob, in the view of chaos.
+    /// An absolute glob, with the paths by which chaos itself reaches the files.
     pattern: PathBuf,
     began: SystemTime,
 }
 
 impl NamedReports {
-    /// The command starts next.
+    /// Call this just before the command starts. Reports that were written earlier are ignored.
     pub fn new(pattern: PathBuf) -> NamedReports {
         // Files get their times from a clock that ticks at least every 10 ms. The next tick separates this execution's
         // reports from those that the last one has just written.
@@ -45,7 +45,7 @@ fn file_clock() -> SystemTime {
     UNIX_EPOCH + Duration::from(now)
 }
 
-/// Where chaos finds a path of a command on the host, which has mounts of its own.
+/// Translates a path of a command that runs on the host with its own mounts into a path that chaos can open.
 pub fn path_on_host(command: &NodeCommand, arena: &Arena, path: &Path) -> PathBuf {
     let mut absolute = command.folder.clone().unwrap_or_default();
     for part in path.components() {
@@ -67,15 +67,15 @@ fn read_if_new(file: &Path, began: SystemTime, scanner: &mut TestScanner) {
     let now = SystemTime::now();
     let second =
         |time: SystemTime| time.duration_since(UNIX_EPOCH).map_or(0, |it| it.as_secs() as i64);
-    // The date of an exact run may lie before that of the user's old reports.
+    // A deterministic run has a virtual date, so the user's old reports may seem to be from the future. Skip them.
     if file.is_file() && modified(file).is_some_and(|it| (began..=now).contains(&it)) {
         let name = file.file_name().unwrap_or_default().to_string_lossy();
-        // Runners round their dates.
+        // Test runners round the timestamps in their reports, so allow a second on each side.
         scanner.junit_file(&name, &bytes(file), &(second(began) - 1..=second(now) + 1));
     }
 }
 
-/// With their names, and sorted by those.
+/// The entries of a directory with their names, sorted by name.
 fn entries(directory: &Path) -> Vec<(String, fs::DirEntry)> {
     let all = fs::read_dir(directory).into_iter().flatten().flatten();
     let mut all: Vec<_> =
@@ -84,7 +84,7 @@ fn entries(directory: &Path) -> Vec<(String, fs::DirEntry)> {
     all
 }
 
-/// Symbolic links are not, because they may form cycles.
+/// Whether a search for reports descends into this entry. It follows no symbolic link, since links may form cycles.
 fn is_searched(name: &str, entry: &fs::DirEntry) -> bool {
     entry.file_type().is_ok_and(|it| it.is_dir())
         && !name.starts_with('.')
@@ -121,7 +121,7 @@ pub(super) fn read_conventional(
     depth: usize,
     scanner: &mut TestScanner,
 ) {
-    // The build copies fixtures into some of these.
+    // The build copies test fixtures, which may look like reports, into some of these directories.
     const OTHERS: [&str; 4] = ["src", "classes", "test-classes", "resources"];
     for (name, entry) in entries(directory) {
         if depth > 0 && is_searched(&name, &entry) && !OTHERS.contains(&&*name) {

@@ -1,8 +1,8 @@
-//! Gets structured results from the runners of `chaos test`, also from behind `npm test` or `make`.
+//! Gets structured results from the test runners under `chaos test`, also from behind `npm test` or `make`.
 //!
-//! Variables add a reporter to pytest, Jest, Vitest and Mocha, which appends JSON lines to a file. A command that resets
-//! them loses only the reporter, and then its text is read. Maven and Gradle write JUnit XML by themselves.
-//! Go gets `-count=1`, without which it repeats a cached result, and `-test.v`, which unlike `-v` only `go test` knows.
+//! Environment variables add a reporter to pytest, Jest, Vitest and Mocha, which appends JSON lines to a file. If a
+//! command resets them, chaos parses its output instead. Maven and Gradle write JUnit XML by themselves. Go gets
+//! `-count=1`, without which it repeats a cached result, and `-test.v`, which unlike `-v` only `go test` knows.
 
 mod files;
 
@@ -21,7 +21,7 @@ const EVENTS: &str = "events.jsonl";
 const PACKAGE: &str = "chaos_reporter-1.dist-info";
 const ENTRY_POINTS: &str = "[pytest11]\nchaos_reporter = chaos_reporter\n";
 const METADATA: &str = "Metadata-Version: 2.1\nName: chaos-reporter\nVersion: 1\n";
-/// How far below the working directory reports are searched.
+/// How many directory levels below the working directory are searched for JUnit XML reports.
 const DEEPEST: usize = 7;
 
 pub(super) struct Reporters {
@@ -43,7 +43,7 @@ impl Reporters {
         }
         let package = directory.join(PACKAGE);
         fs::create_dir_all(&package)?;
-        // A suite runs more than once.
+        // Remove the events of an earlier execution, because a suite runs more than once.
         let _ = fs::remove_file(directory.join(EVENTS));
         fs::write(package.join("entry_points.txt"), ENTRY_POINTS)?;
         fs::write(package.join("METADATA"), METADATA)?;
@@ -55,7 +55,7 @@ impl Reporters {
         for (name, separator, addition) in [
             ("NODE_OPTIONS", " ", require.as_ref()),
             ("PYTHONPATH", ":", directory.as_os_str()),
-            // So that its text names each test.
+            // Makes pytest print the outcome of each test, in case the plugin does not load.
             ("PYTEST_ADDOPTS", " ", "-rfEps".as_ref()),
         ] {
             let parts: Vec<_> =
@@ -67,7 +67,7 @@ impl Reporters {
         if variable(command, "NEXTEST_STATUS_LEVEL").is_none() {
             command.env.push(("NEXTEST_STATUS_LEVEL".into(), "skip".into()));
         }
-        // The last flag wins.
+        // Go uses the last value of a flag, so the user's flags come last and override ours.
         let mut flags = OsString::from("-count=1 -test.v");
         go_flags(command).iter().for_each(|it| flags.extend([" ".as_ref(), it.as_os_str()]));
         command.env.retain(|it| it.0 != "GOFLAGS");
@@ -80,11 +80,11 @@ impl Reporters {
         }))
     }
 
-    /// Reads what the command has written.
+    /// Passes the test results that the command has written to `scanner`.
     pub(super) fn read(&self, scanner: &mut TestScanner) {
         scanner.command(&self.go_flags);
         text(&self.directory.join(EVENTS)).lines().for_each(|line| scanner.event(line));
-        // Each execution writes that file anew.
+        // `METADATA` is rewritten before each execution, so its modification time is when this execution began.
         if scanner.expects_junit_xml()
             && let Some(began) = modified(&self.directory.join(PACKAGE).join("METADATA"))
         {
@@ -97,7 +97,7 @@ fn variable(command: &NodeCommand, name: &str) -> Option<OsString> {
     command.env.iter().rfind(|it| it.0 == name).map(|it| it.1.clone()).filter(|it| !it.is_empty())
 }
 
-/// The user's own flags. The variable hides those that `go env -w` has saved.
+/// The user's own Go flags. Setting `GOFLAGS` hides the flags that `go env -w` has saved, so those are read too.
 fn go_flags(command: &NodeCommand) -> Option<OsString> {
     variable(command, "GOFLAGS").or_else(|| {
         let saved = text(&Path::new(&variable(command, "HOME")?).join(".config/go/env"));
@@ -113,7 +113,7 @@ fn text(path: &Path) -> String {
     String::from_utf8_lossy_owned(bytes(path))
 }
 
-/// Empty unless it is a regular file. One byte beyond the limit shows that a file exceeds it.
+/// The content of a regular file, or else nothing. It reads one byte past the limit, to reveal a file that is too big.
 fn bytes(path: &Path) -> Vec<u8> {
     let mut bytes = Vec::new();
     if path.is_file() {

@@ -5,7 +5,7 @@
 /** @typedef {any} Foreign An object of a runner, whose types are not installed. */
 /** @typedef {(this: Foreign, ...args: Foreign[]) => void} Method */
 
-// Bound now, because tests may mock them.
+// These functions are captured before any test runs, because tests may mock them.
 const { openSync, readFileSync, readdirSync, realpathSync, writeSync } = require('node:fs');
 const { relative } = require('node:path');
 const { pathToFileURL } = require('node:url');
@@ -67,7 +67,7 @@ function observe(object, method, listener) {
   };
 }
 
-// `--reporters` would replace the configured ones, so this listens to the one that prints the summary.
+// `--reporters` would replace the project's reporters, so this hooks into the reporter that prints Jest's summary.
 function jest() {
   const load = Module._load;
   let isFound = false;
@@ -92,7 +92,7 @@ function listenToJest(reporter) {
     isRunning = true;
     start('jest');
   });
-  // With `--bail` it may come twice.
+  // With `--bail`, Jest may call `onRunComplete` twice.
   observe(reporter, 'onRunComplete', (_, { testResults, numTotalTestSuites, numRuntimeErrorTestSuites }) => {
     if (isRunning) emit({ stopped_early: testResults.length < numTotalTestSuites || numRuntimeErrorTestSuites > 0 });
     isRunning = false;
@@ -102,7 +102,7 @@ function listenToJest(reporter) {
     running.set(suite.path, name(suite, test));
     emit({ name: name(suite, test) });
   });
-  // A failure may yet be retried, so it is reported with its file.
+  // Jest may still retry a failed test, so failures are reported only when the whole test file has finished.
   observe(reporter, 'onTestCaseResult', (suite, test) => {
     running.delete(suite.path);
     if (test.status === 'passed') result(name(suite, test), 'passed', test.duration);
@@ -118,7 +118,7 @@ function listenToJest(reporter) {
   });
 }
 
-// It has only one reporter, so this listens to the events that the reporter gets.
+// Mocha allows only one reporter, so this listens to the events that its runner emits.
 /** @param {string} main */
 function mocha(main) {
   /** @type {Record<string, string>} */
@@ -135,7 +135,7 @@ function mocha(main) {
     if (this !== outermost || this._opts?.dryRun) return;
     if (event === 'test') emit({ name: name(test) });
     else if (event === 'end') {
-      // In parallel mode it does not know the total.
+      // In parallel mode, Mocha does not know the total number of tests.
       emit({ stopped_early: this.total ? this.stats.tests < this.total : this.failures > 0 && this.suite.bail() });
     } else if (outcomes[event]) {
       result(name(test), outcomes[event], test.duration, error, test.file ? relative(root, test.file) : undefined);
@@ -143,7 +143,7 @@ function mocha(main) {
   });
 }
 
-// `--reporter` would replace the configured ones, so such a project is left alone.
+// Adds our reporter to Vitest, unless the project may configure reporters, which `--reporter` would replace.
 /** @param {string} main */
 function vitest(main) {
   const { version } = Module.createRequire(main)('vitest/package.json');
@@ -168,7 +168,7 @@ module.exports = class VitestReporter {
   bail = Infinity;
   /** @param {Foreign} vitest */
   onInit({ config, version }) {
-    // The filter applies to the names of a test and its suites, joined by this.
+    // Vitest matches its name filter against the names of a test's suites and of the test, joined by this separator.
     this.separator = parseInt(version, 10) >= 5 ? ' > ' : ' ';
     this.filter = config.testNamePattern || /^/;
     this.bail = config.bail || Infinity;
@@ -218,7 +218,7 @@ attempt(() => {
   const path = process.env.CHAOS_TEST_EVENTS;
   if (!path || !process.env.NODE_TEST_CONTEXT) return;
   delete process.env.CHAOS_TEST_EVENTS;
-  // A filter is meant to select named tests, and the script may only be their helper.
+  // With a name filter, a script that defines no test may only be a helper, so it does not count as a test.
   const isFiltered = process.execArgv.some((word) => /^--test-(name-pattern|only)/.test(word));
   let isComplete = process.execArgv.includes('--test-force-exit');
   process.on('beforeExit', () => (isComplete = true));

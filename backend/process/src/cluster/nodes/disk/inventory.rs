@@ -1,4 +1,4 @@
-//! Lists the files of a node, for the story of a failure: when the cluster first serves, at each restart, and at the end.
+//! Lists the files of a node for the report of a failure: when the cluster first serves, at restarts, and at the end.
 //!
 //! A file that is created and removed between two listings is never seen.
 
@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 /// A directory with more entries gets no listing, because that would delay the restart.
 const MAX_ENTRIES: usize = 5_000;
 
-/// The last listing.
+/// The files that a node had when they were last listed.
 #[derive(Default)]
 pub(super) struct Inventory {
     time: Nanos,
@@ -38,7 +38,7 @@ impl Inventory {
     }
 }
 
-/// None unless all are known, because a file that was missed would count as removed.
+/// All files below `root`. `None` if the list would be incomplete, because a missed file would count as removed.
 fn files_below(root: &Path) -> Option<BTreeSet<PathBuf>> {
     let (mut folders, mut files, mut room) = (vec![PathBuf::new()], BTreeSet::new(), MAX_ENTRIES);
     while let Some(folder) = folders.pop() {

@@ -1,9 +1,9 @@
 //! The disk of a node, and its faults.
 //!
-//! In an exact run a node's folder is a [`Volume`], whose file states the fault model. Other files, and all files
-//! in real time, only have slow and failing syncs: see [`syncs`].
+//! In a deterministic run, a node's folder is a [`Volume`], whose module describes the fault model. Other files, and
+//! all files in real time, only get slow and failing fsyncs: see [`syncs`].
 //!
-//! Most programs exit when a sync fails. That is no crash: such a node starts again when the disk works.
+//! Most programs exit when an fsync fails. That is no crash: such a node is restarted when its disk works again.
 
 mod inventory;
 mod power;
@@ -35,10 +35,10 @@ use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::process::ExitStatus;
 
-/// The index of no plan's fault. It is blamed if the interception of a sync ends a node during the boot.
+/// A placeholder for a fault's index. It is blamed if an intercepted fsync makes a node exit during the boot.
 const NO_FAULT: usize = usize::MAX;
 
-/// Whether the tester has to decide about the syncs of nodes.
+/// Whether chaos intercepts the fsyncs of nodes, in order to delay or fail them.
 pub fn intercepts_syncs(spec: &ClusterSpec) -> bool {
     spec.disks == Disks::Failing
 }
@@ -46,16 +46,16 @@ pub fn intercepts_syncs(spec: &ClusterSpec) -> bool {
 #[derive(Default)]
 pub struct Disk {
     faults: Shared,
-    /// Its files, if it may lose power or fill up.
+    /// The node's own file system. Only a disk that may lose power or fill up has one.
     volume: Option<Volume>,
     pub cuts: Cuts,
     inventory: RefCell<Inventory>,
-    /// Those of its restarts.
+    /// The listing of the node's files at each restart, with its time.
     listings: Vec<(Nanos, Listing)>,
 }
 
 impl Disk {
-    /// The disks of a cluster. They are volumes if a fault needs that and the world allows it.
+    /// Creates the disk of each node. A disk is a volume if the plan has a fault that needs one and the mode allows it.
     pub fn all(site: &Site, limits: Limits, launcher: &dyn Launcher) -> io::Result<Vec<Disk>> {
         let has_volumes =
             limits(Trouble::Disk(Full)).is_none() && site.spec.disks > Disks::Reliable;
@@ -80,29 +80,29 @@ impl Disk {
         site.spec.node_ids().map(disk).collect()
     }
 
-    /// The cluster serves. Its files are on the disks, as if it had been set up long ago, so a power cut loses only
-    /// what the run wrote.
+    /// Flushes the disk once the cluster serves, as if it had been set up long ago, so that a power cut loses only what
+    /// the run wrote. It also samples the disk's flush latency from `seed`.
     pub fn settle(&self, seed: u64, process: Option<i32>) -> io::Result<()> {
         let Some(volume) = &self.volume else { return Ok(()) };
         volume.sync()?;
-        // A node that has exited is reported as a crash.
+        // This fails if the node has exited, which is reported elsewhere as a crash.
         let _ = process.map(|process| volume.watch(process));
         let mut state = self.faults.lock();
-        // From 0.1 to 1.6 ms, as on an SSD. If it took no time, no power cut would fall into an fsync.
+        // A flush takes 0.1 to 1.6 ms, as on an SSD. If it took no time, no power cut could interrupt an fsync.
         state.flush = Nanos(100_000 << Rng::stream(seed, "flush").below(5));
         state.configure();
         Ok(())
     }
 
-    /// The fault to blame if the interception of a sync ends the node before any was injected.
+    /// Sets the fault to blame if an intercepted fsync makes the node exit before any disk fault is injected.
     pub fn expect(&self, fault: usize) {
         self.faults.lock().latest = Some(fault);
     }
 
-    /// A node is about to start: its disk has power, and may flip a bit. Returns notes on what a power cut did.
+    /// Powers the disk on before a node starts, and applies a bit flip. Returns notes on what a power cut lost.
     pub fn power_on(&mut self, seed: u64, start: Start) -> io::Result<Vec<Observation>> {
         let mut state = self.faults.lock();
-        // The disk is no excuse for a crash of this start, unless it fails again.
+        // Forget earlier disk errors, so that they do not hide a crash of the new process.
         (state.refused, state.interruptible_until) = (None, None);
         let Some(volume) = &mut self.volume else { return Ok(Vec::new()) };
         volume.device().configure(Settings::default())?;
@@ -121,7 +121,7 @@ impl Disk {
         Ok(loss.map_or_default(|loss| self.cuts.recovered(loss)))
     }
 
-    /// Lists the node's files. It does not touch a disk that fails, because the error would count as the node's.
+    /// Lists the node's files, unless its disk is off or failing: errors of the listing would count as the node's.
     pub fn list(&self, now: Nanos) -> Option<Listing> {
         let state = self.faults.lock();
         let is_off = self.cuts.losses.last().is_some_and(|(_, loss)| loss.is_none());
@@ -138,7 +138,7 @@ impl Disk {
         self.listings.extend(listing.map(|listing| (now, listing)));
     }
 
-    /// The listings of all restarts, and one of the end of the run if files were removed since.
+    /// The file listings of all restarts, and a final listing if files have been removed since the previous one.
     pub fn take_listings(&mut self, node: NodeId, end: Nanos) -> Vec<ListingRecord> {
         let last = self.list(end).filter(|listing| !listing.removed.is_empty());
         let restarts = self.listings.drain(..).map(|(time, listing)| (Some(time), listing));
@@ -158,13 +158,13 @@ impl Disk {
         spared: Files,
     ) -> io::Result<()> {
         let Some(volume) = &mut self.volume else { return Ok(()) };
-        // Until the next start the tester does not wait for the disk.
+        // Clear the device's delays and errors until the next start, so that chaos itself does not block on the disk.
         volume.device().configure(Settings::default())?;
         self.cuts.losses.push((fault, None));
         volume.cut_power(Rng::stream(seed, &format!("power {node}")), spared)
     }
 
-    /// Looks for state of the node that power cuts cannot reach.
+    /// Looks for files in which the node keeps state outside its volume, where a power cut cannot damage them.
     pub fn find_unreached(&mut self, place: &Place) {
         let outside = self
             .volume
@@ -174,7 +174,7 @@ impl Disk {
         self.cuts.find_unreached(outside, place);
     }
 
-    /// Answers the syncs of a process until it has exited.
+    /// Handles the intercepted fsyncs of a process until it has exited.
     pub fn serve(&self, syncs: Syncs) -> io::Result<()> {
         syncs::serve(self.faults.clone(), syncs)
     }
@@ -201,7 +201,7 @@ impl Disk {
         self.faults.lock().troubles.is_empty()
     }
 
-    /// The node has printed this line.
+    /// Inspects a line of the node's log for a sign that intercepting an fsync has caused EINTR.
     pub fn logged(&self, line: &str) {
         syncs::logged(&self.faults, line);
     }
@@ -211,7 +211,7 @@ impl Disk {
         self.faults.lock().culprit(None)
     }
 
-    /// The same, unless that fault is no excuse for this status.
+    /// Like `culprit`, but `None` if a disk fault cannot explain the fatal signal in this exit status.
     pub fn culprit_of(&self, status: Option<ExitStatus>) -> Option<usize> {
         self.faults.lock().culprit(status.and_then(fatal_signal))
     }
@@ -241,8 +241,8 @@ impl Disk {
     }
 }
 
-/// Changes one bit in one of the files below a folder. False if all are empty. Databases reserve room that they
-/// fill later, so it looks for a place with data.
+/// Flips one bit in a random file below a folder. Returns false if all files are empty. It prefers a byte that is not
+/// zero, because databases preallocate space that holds no data yet.
 fn flip_a_bit(folder: &Path, mut draws: Rng) -> io::Result<bool> {
     const TRIES: u32 = 10_000;
     let (mut folders, mut files) = (vec![folder.to_owned()], Vec::new());

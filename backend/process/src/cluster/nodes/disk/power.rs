@@ -13,21 +13,21 @@ use chaos_system::Place;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// The files that the record of a power cut names for each node, and those that get a note in the trace.
+/// How many damaged files of a node the record of a power cut names, and how many get a note in the trace.
 const MOST_NAMED: usize = 4;
 const MOST_NOTES: usize = 64;
 
 /// The power cuts of one node.
 #[derive(Default)]
 pub struct Cuts {
-    /// What each did, with the index of its fault. That is known when the power is back.
+    /// The fault index of each power cut, and the data that it lost. The loss is known once the power is back.
     pub(super) losses: Vec<(usize, Option<PowerLoss>)>,
-    /// A file with state of the node that they could not reach.
+    /// A file in which the node keeps state outside its data folder, where power cuts have no effect.
     unreached: Option<PathBuf>,
 }
 
 impl Cuts {
-    /// The power is back. Returns the notes for the trace.
+    /// Records what the last power cut lost, once the power is back. Returns the notes for the trace.
     pub(super) fn recovered(&mut self, loss: PowerLoss) -> Vec<Observation> {
         let note = |topic: &str, text| Observation::Note { topic: topic.to_owned(), text };
         let files = loss.files.iter().take(MOST_NOTES).map(|file| note(UNSYNCED, describe(file)));

@@ -1,4 +1,4 @@
-//! The faults of one disk. The threads that answer its syncs share them with the cluster's loop.
+//! The faults of one disk. The threads that handle intercepted fsyncs share them with the cluster's event loop.
 
 use crate::volumes::{Device, Settings, Status};
 use chaos_node::Nanos;
@@ -25,48 +25,46 @@ pub(super) struct State {
     pub(super) harm: BTreeMap<usize, Harm>,
     /// When the disk last failed since the node's last start, and the fault that did it.
     pub(super) refused: Option<(usize, Instant)>,
-    /// If the node exits before then, a sync may have returned EINTR because the tester intercepted it.
+    /// If the node exits before this time, the cause may be an fsync that returned EINTR because chaos intercepted it.
     pub(super) interruptible_until: Option<Instant>,
-    /// The last fault that was injected into syncs, or else the plan's first.
+    /// The last fault that delayed or failed fsyncs, or else the plan's first such fault.
     pub(super) latest: Option<usize>,
     /// The last fault that broke the device.
     pub(super) broken_by: Option<usize>,
-    /// The node's folder.
     pub(super) folder: PathBuf,
-    /// The directories that are on no node's disk.
+    /// The directories that nodes share. Disk faults do not apply to them.
     pub(super) shared: Vec<PathBuf>,
     /// Whether all files of the node are on this disk, whatever their paths are, as those of a container are.
     pub(super) holds_all: bool,
-    /// That of its volume.
+    /// The block device of the node's volume, if it has a volume.
     pub(super) device: Option<Arc<Device>>,
     /// The time that the device takes for a flush.
     pub(super) flush: Nanos,
-    /// What the device has done that is part of `harm`.
+    /// The device's counters when they were last added to `harm`.
     pub(super) counted: Status,
 }
 
 impl State {
-    /// The fault that excuses an exit, perhaps by a fatal signal. Any error excuses a deliberate exit or abort. An invalid
-    /// memory access is excused only where the kernel has no other way to report the error.
+    /// The disk fault that explains why the node has exited, perhaps by `signal`. Any recent disk error explains a
+    /// deliberate exit or abort, but SIGBUS or SIGSEGV only where the kernel reports I/O errors that way.
     pub(super) fn culprit(&self, signal: Option<i32>) -> Option<usize> {
-        // PostgreSQL waits five seconds for its processes before it ends.
+        // How long after a disk error an exit is blamed on it. PostgreSQL waits five seconds for its processes.
         const SOON: Duration = Duration::from_secs(10);
         let refused = self.refused.filter(|(_, when)| when.elapsed() < SOON);
         let status = self.status();
         let failed = self.broken_by.filter(|_| status.error_age.is_some_and(|age| age < SOON));
         let interrupted = self.interruptible_until.is_some_and(|end| Instant::now() < end);
         let fault = match signal {
-            // A program can reserve the space of a mapped file, but cannot prevent an I/O error in it.
+            // An I/O error in a mapped file explains SIGBUS. A full disk does not: a program can reserve the space.
             Some(libc::SIGBUS) => failed,
-            // A read error late in `execve` causes it. So does `abort` in the first process of a container, which ignores
-            // its own SIGABRT.
+            // A read error late in `execve` causes SIGSEGV. In a container any disk error may, because `abort` falls
+            // back to SIGSEGV in process 1, which ignores its own SIGABRT.
             Some(libc::SIGSEGV) if !self.holds_all => failed.filter(|_| status.failed_reads > 0),
             _ => self.troubles.full_disk().or(refused.map(|(fault, _)| fault)).or(failed),
         };
         fault.or(self.latest.filter(|_| interrupted))
     }
 
-    /// Injects a fault.
     pub(super) fn add(&mut self, fault: usize, trouble: DiskTrouble) {
         self.count();
         self.troubles.add(fault, Trouble::Disk(trouble));
@@ -96,7 +94,7 @@ impl State {
         }
     }
 
-    /// Adds what the device has done to the harm of the present fault.
+    /// Attributes the device's delayed and failed requests since the last call to the active fault.
     fn count(&mut self) {
         let (before, now) = (self.counted, self.status());
         if let Some((fault, _)) = self.troubles.disk() {
@@ -113,11 +111,11 @@ impl State {
         status.transpose().expect("a device always has a status").unwrap_or_default()
     }
 
-    /// Ends a fault. True if the disk was full, and is no longer.
+    /// Heals a fault. Returns true if the disk was full and now has room.
     pub(super) fn lift(&mut self, fault: usize) -> bool {
         let filled = self.troubles.full_disk() == Some(fault);
         if filled {
-            // A program that found no room needs a moment to end.
+            // Blame the full disk for a while longer, because a program that got ENOSPC needs time to exit.
             self.refused = Some((fault, Instant::now()));
         }
         self.count();

@@ -1,5 +1,5 @@
-//! Answers the intercepted syncs of a node: late on a slow disk, and with EIO on a broken one. What the node has
-//! written is still there after such an error, unlike on a volume.
+//! Handles the intercepted fsyncs of a node: delays them on a slow disk, and fails them with EIO on a broken disk. Such
+//! an error loses no written data, unlike an error of the simulated block device in a deterministic run.
 
 use super::state::{Shared, State};
 use crate::syncs::{Interrupted, Subject};
@@ -15,22 +15,22 @@ use std::time::{Duration, Instant};
 /// How long a program may take to exit after EINTR.
 const REACTION: Duration = Duration::from_secs(1);
 
-/// The syncs of one process and its children.
+/// The intercepted fsyncs of one process and its children.
 struct Answers {
     disk: Shared,
     syncs: Syncs,
-    /// Those that are being delayed, by thread.
+    /// The fsyncs that are being delayed, by the id of the calling thread.
     held: Mutex<BTreeMap<u32, Sync>>,
 }
 
-/// The end of a delay.
+/// When the delayed fsync of a thread may proceed.
 struct Release {
     at: Instant,
     thread: u32,
     fault: usize,
 }
 
-/// Threads of their own answer, so that no sync waits for the rest of the tester.
+/// Starts dedicated threads that handle intercepted fsyncs, so that no fsync waits for the event loop of chaos.
 pub(super) fn serve(disk: Shared, syncs: Syncs) -> io::Result<()> {
     let receiver = Arc::new(Answers { disk, syncs, held: Mutex::default() });
     let (releaser, (later, due)) = (receiver.clone(), channel());
@@ -52,7 +52,7 @@ impl Answers {
     }
 
     fn answer(&self, sync: Sync, state: &mut State, later: &Sender<Release>) {
-        // The node has got over an interruption, if there was one.
+        // The node calls fsync again, so it has survived any earlier EINTR.
         state.interruptible_until = None;
         match state.troubles.disk().filter(|_| state.is_ours(&sync)) {
             Some((fault, DiskTrouble::Slow { sync: delay })) => {
@@ -60,7 +60,7 @@ impl Answers {
                 if self.syncs.are_interruptible {
                     state.interruptible_until = Some(at + REACTION);
                 }
-                // A thread that a signal has interrupted asks again, and does not wait from the beginning.
+                // A thread that a signal has interrupted repeats its fsync. Its delay does not start again then.
                 if self.held().insert(sync.thread, sync).is_none() {
                     let _ = later.send(Release { at, thread: sync.thread, fault });
                 }
@@ -93,8 +93,8 @@ impl Answers {
     }
 }
 
-/// On a busy host a node can exit before the receiver has seen the interruption, which the kernel then forgets.
-/// Only the node's own error is left. Exact runs have a device, and no interruptions.
+/// Notes a log line that says that an fsync failed with EINTR. On a busy host a node can exit before chaos sees the
+/// interruption, so its log is the only evidence. A disk with a block device has no such interruptions.
 pub(super) fn logged(disk: &Shared, line: &str) {
     let names_eintr =
         || line.contains("EINTR") || line.to_lowercase().contains("interrupted system call");
@@ -108,7 +108,7 @@ pub(super) fn logged(disk: &Shared, line: &str) {
 }
 
 impl State {
-    /// Whether a fault applies to this sync here: not if the file is shared, nor if the volume does it.
+    /// Whether to apply faults to this fsync here: not if nodes share the file, or the block device applies them.
     fn is_ours(&self, sync: &Sync) -> bool {
         let path = sync.path().unwrap_or_default();
         let is_shared = self.shared.iter().any(|shared| path.starts_with(shared));

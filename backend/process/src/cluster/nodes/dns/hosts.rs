@@ -8,7 +8,7 @@ use std::path::Path;
 /// What a hidden line begins with.
 const HIDDEN: &str = "#dns ";
 
-/// Shows all other lines. The file is mounted and in use, so it is overwritten and never shrinks.
+/// Comments out the lines whose address `is_hidden`, and restores the rest. The file is in use, so it never shrinks.
 pub(super) fn hide(path: &Path, is_hidden: impl Fn(Ipv4Addr) -> bool) -> io::Result<()> {
     let old = String::from_utf8_lossy_owned(fs::read(path)?);
     let line = |line: &str| {

@@ -1,11 +1,10 @@
 //! The name server of one node, and the faults `dns` and `vanish`.
 //!
-//! A container asks it at 127.0.0.11 by UDP or TCP, as under Docker.
-//! Other nodes resolve each other through `/etc/hosts`. For them
-//! it starts with the first fault, which [hides](hosts) those lines, so resolvers ask `localhost`. Some cache the file
-//! for seconds, so the server stays after the fault.
+//! A container queries the server at 127.0.0.11 by UDP or TCP, as under Docker. Other nodes resolve each other through
+//! `/etc/hosts`. Their server starts with the first fault, which [hides](hosts) those entries, so that resolvers query
+//! `localhost`. Some resolvers cache the file for seconds, so the server keeps running after the fault.
 //!
-//! It has a thread of its own, because a shell in a paused cluster resolves names too.
+//! The server has its own thread, because a shell in a paused cluster resolves names too.
 
 mod hosts;
 mod zone;
@@ -33,19 +32,18 @@ use std::time::Duration;
 
 pub(super) const PORT: u16 = 53;
 
-/// Queries that wait for the end of a fault.
+/// The maximum number of queries that are held back until a hanging DNS fault ends.
 const MOST_WAITING: usize = 256;
 /// A connection without a query is closed after this time.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
 
 pub(super) struct NameServer {
     state: Arc<Mutex<State>>,
-    /// The file from which faults must hide the other nodes.
+    /// The node's `/etc/hosts`, in which DNS faults must hide the other nodes. `None` for a container.
     hosts: Option<PathBuf>,
     listener: Option<TcpListener>,
 }
 
-/// Where a response goes.
 enum Client {
     Udp(SocketAddr),
     Tcp(Arc<TcpStream>),
@@ -54,18 +52,18 @@ enum Client {
 struct State {
     socket: UdpSocket,
     zone: Zone,
-    /// The last one counts.
+    /// The active DNS faults with their indexes. Only the last of them is applied.
     faults: Vec<(usize, DnsFailure)>,
     waiting: VecDeque<(Vec<u8>, Client)>,
     /// Whether a fault has hit a lookup since the node's last start.
     has_failed: bool,
-    /// The replicas of the last service that it could not resolve since then, because they were stopped.
+    /// The replicas of the last service that did not resolve because all were stopped, since the node's last start.
     missed: Option<Vec<NodeId>>,
     lookups: BTreeMap<usize, (DnsFailure, u64)>,
 }
 
 impl NameServer {
-    /// With a file of hosts it listens on `localhost`.
+    /// Starts a node's name server: on `localhost` if a `hosts` file is given, and otherwise at Docker's address.
     pub(super) fn start(
         arena: &Arena,
         node: NodeId,
@@ -131,7 +129,7 @@ impl NameServer {
         self.write_hosts()
     }
 
-    /// Whether a lookup that has failed may still fail.
+    /// Whether the node's lookups may still fail: a DNS fault is active, or the service that it missed is stopped.
     pub(super) fn is_faulty(&self) -> bool {
         let State { faults, missed, zone, .. } = &*lock(&self.state);
         !faults.is_empty()
@@ -178,7 +176,7 @@ impl NameServer {
 }
 
 impl Drop for NameServer {
-    /// Wakes its threads, although the call fails for a socket without a peer.
+    /// Shuts the sockets down to wake the server's threads. That works for UDP too, although the call fails.
     fn drop(&mut self) {
         let _ = SockRef::from(&lock(&self.state).socket).shutdown(Shutdown::Read);
         if let Some(listener) = &self.listener {
@@ -198,7 +196,7 @@ fn accept(listener: &TcpListener, state: &Weak<Mutex<State>>) {
     }
 }
 
-/// Each message follows its length (RFC 1035, 4.2.2).
+/// Serves DNS over TCP, where each message is prefixed with its length (RFC 1035, 4.2.2).
 fn serve_connection(stream: &Arc<TcpStream>, state: &Weak<Mutex<State>>) -> io::Result<()> {
     stream.set_read_timeout(Some(IDLE_TIMEOUT))?;
     loop {
@@ -214,7 +212,7 @@ fn serve_connection(stream: &Arc<TcpStream>, state: &Weak<Mutex<State>>) -> io::
 fn serve(socket: &UdpSocket, state: &Weak<Mutex<State>>) {
     let mut buffer = [0; 1500];
     loop {
-        // That of `std` panics at the end, when there is no sender.
+        // `UdpSocket::recv_from` would panic after the socket's shutdown, when the kernel returns no sender address.
         match (recvfrom::<SockaddrIn>(socket.as_raw_fd(), &mut buffer), state.upgrade()) {
             (Ok((length, Some(from))), Some(state)) => {
                 lock(&state).respond(&buffer[..length], Client::Udp(from.into()));

@@ -22,11 +22,11 @@ pub(in crate::cluster) struct Zone {
     own: NodeId,
     /// The first name of a node is the one for reverse lookups.
     pub(super) names: Vec<(String, NodeId)>,
-    /// Those of n1, n2 and so on.
+    /// The IP address of each node, n1 first.
     addresses: Vec<Ipv4Addr>,
-    /// In seconds.
+    /// The TTL of records, in seconds.
     ttl: u32,
-    /// Replicas take turns at the first place.
+    /// Rotates the order of the addresses in responses, for round-robin DNS.
     turn: usize,
     /// The nodes whose names vanish while they are stopped.
     pub(in crate::cluster) ephemeral: BTreeMap<NodeId, Stopped>,
@@ -73,7 +73,7 @@ impl Zone {
         nodes.any(|node| node != self.own)
     }
 
-    /// NXDOMAIN for an unknown name, and no record for an unknown type.
+    /// The response to a query. An unknown name gets NXDOMAIN, and an unsupported record type gets no records.
     pub(super) fn response<'a>(&'a mut self, query: Packet<'a>) -> Packet<'a> {
         let Some(question) = query.questions.first().cloned() else { return failure(query) };
         let name = question.qname.to_string();

@@ -42,7 +42,7 @@ pub(super) fn no_leader(cluster: &Cluster) -> String {
     format!("no node reported that it leads: {why}")
 }
 
-/// Fails if all services have exited with 0, or if one that is no job did so after it logged an error.
+/// Fails if all services have exited with 0, or if a service that is not a job logged an error and then did so.
 pub(super) fn check_finished_services(cluster: &Cluster) -> Result<(), String> {
     let allowed = cluster.context.site.spec.logged_crashes.allowed().unwrap_or_default();
     for node in cluster.nodes.iter().filter(|node| service(node).is_done) {
@@ -63,7 +63,7 @@ pub(super) fn check_finished_services(cluster: &Cluster) -> Result<(), String> {
     Ok(())
 }
 
-/// Reports a client program that failed during the probe although no node crashed. Fails if that program cannot work.
+/// Reports a client program that failed during the boot although no node crashed. Fails if the program cannot work.
 pub(super) fn check_client(cluster: &mut Cluster, failures: &ClientFailures) -> Result<(), String> {
     if let Some((failure, diagnostic)) = failures.last().zip(failures.diagnostic())
         && !cluster.has_crashed()
@@ -76,10 +76,10 @@ pub(super) fn check_client(cluster: &mut Cluster, failures: &ClientFailures) -> 
     Ok(())
 }
 
-/// The error for a cluster that did not serve the probe, or `None` if the launcher blames the system under test.
+/// The error for a cluster that did not serve during its boot, or `None` if the system under test is to blame.
 ///
-/// `is_unavailable` means that the last response had the status 503, as from a server that is still loading. `has_served`
-/// means that some request has succeeded.
+/// `is_unavailable` means that the last response had the status 503, as from a server that is still loading.
+/// `has_served` means that some request has succeeded.
 pub(super) fn not_serving(
     cluster: &mut Cluster,
     why: &str,

@@ -15,7 +15,7 @@ use chaos_property::FaultRecord;
 use chaos_run::nemesis::Nemesis;
 
 const POLL: Nanos = Nanos::from_millis(2);
-/// The longest wait for the other nodes before the length of a pause counts. Some nodes never send or listen.
+/// The maximum time that a pause is prolonged while other nodes start up. Some nodes never send or listen.
 const LONGEST_START: Nanos = Nanos::from_secs(10);
 
 /// Injects the faults once all nodes have started, and returns when they are over. If they include a kill, and a node exits

@@ -33,7 +33,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use tokio::time::timeout;
 
-/// How long the boot waits for `setup_complete` if the cluster has no test template, and so may never send it.
+/// How long the boot waits for the SDK's `setup_complete` in a project without test commands, which may never send it.
 const OPTIONAL_SETUP: Nanos = Nanos::from_secs(15);
 
 /// Creates a cluster in which no node runs yet. The error says why its nodes cannot start.
@@ -158,17 +158,17 @@ async fn await_ready(cluster: &mut Cluster, group: &Group, since: Nanos) -> Resu
     late(cluster).map_or(Ok(()), |node| Err(errors::not_ready(cluster, node)))
 }
 
-/// Waits until further nodes can join: this group listens, and the nodes so far serve a read or have a leader.
+/// Waits until further nodes can join: this group listens, and the started nodes serve a read or have a leader.
 async fn await_joinable(cluster: &mut Cluster, group: &Group) -> Result<(), String> {
     let (site, last, began) = (cluster.context.site.clone(), group.nodes[0], cluster.now());
     let server = site.spec.target.server().expect("only the user's nodes join");
-    // A read may need the steps of `setup`, which run later.
+    // Test with a read only if the workload has no `setup`: its steps run later, and a read may depend on them.
     let can_read = !server.client.is_none() && server.setup.is_empty();
     let is_up = |cluster: &Cluster| {
         (group.announces || cluster.nodes[last].listens()) && (can_read || has_leader(cluster))
     };
     cluster.wait(Limit::Polled(began + server.patience), is_up).await?;
-    // After a slow start, the read gets a timeout of its own.
+    // If the wait for the nodes has used up the timeout, the read gets a new timeout.
     let began = if cluster.now() > began + server.patience { cluster.now() } else { began };
     let mut served = Err(format!("{last} does not listen, or no node leads"));
     if is_up(cluster) && can_read {
@@ -281,7 +281,7 @@ async fn await_setup_complete(cluster: &mut Cluster, since: Nanos) -> Result<(),
             "no node sent `setup_complete` within {timeout}: raise `patience`, or name a log line in `ready`"
         ));
     }
-    // A crash after a complete setup is a finding.
+    // A crash after `setup_complete` is a bug for the checks to report, and not an error of the boot.
     suspects::check_exits(cluster).or_else(|exit| is_set_up(cluster).ok_or(exit))
 }
 
@@ -298,7 +298,7 @@ impl Resources {
     }
 }
 
-/// Waits until all services have been healthy and unchanged for [`STEADY`]. Returns their resources at the start of that time.
+/// Waits until all services are healthy and unchanged for [`STEADY`]. Returns their resources from before that period.
 async fn await_steady_services(cluster: &mut Cluster) -> Result<Vec<Resources>, String> {
     cluster.wait(Limit::Time(cluster.context.site.spec.observe), |_| false).await?;
     // Changes after this deadline are ignored, or a port that comes and goes would delay the run for ever.
@@ -320,8 +320,8 @@ async fn await_steady_services(cluster: &mut Cluster) -> Result<Vec<Resources>, 
     }
 }
 
-/// Records the baseline to which services must return after the faults. It has only the processes and connections that
-/// have lasted since `earlier`.
+/// Records the state to which each service must return after the faults. That state includes only the processes and
+/// connections that have lasted since the sample `earlier`.
 fn record_services(cluster: &mut Cluster, earlier: &[Resources]) -> Result<(), String> {
     cluster.services.booted();
     for (id, earlier) in cluster.context.site.spec.node_ids().zip(earlier) {
@@ -337,7 +337,7 @@ fn record_services(cluster: &mut Cluster, earlier: &[Resources]) -> Result<(), S
 
 /// Sends requests until the cluster serves, and returns the result of [`boot`]. The timeout counts from `since`.
 ///
-/// An exact run probes again once it has its plan, and passes the writes of the first probe as `earlier`.
+/// A deterministic run calls this again once it has its plan, and passes the first call's writes as `earlier`.
 pub async fn probe(
     cluster: &mut Cluster,
     since: Nanos,
@@ -360,7 +360,7 @@ pub async fn probe(
         if !matches!(probed, Some(Err(_))) || prober.is_locked_out() {
             break probed;
         }
-        // If any request has succeeded, the nodes that listen by now are no reason for another try.
+        // If any request has succeeded, try again only when a node that does not listen yet begins to listen.
         if prober.has_succeeded() {
             listening = cluster.nodes.listening();
         }
@@ -405,10 +405,10 @@ pub async fn probe(
     Ok(Some(served))
 }
 
-/// Watches the user's client program during the probe.
+/// Watches the user's client program for failures while the boot tests whether the cluster serves.
 struct ClientWatch {
     failures: Rc<RefCell<ClientFailures>>,
-    /// Whether the program's exits count as failures. Until all nodes listen they do not, because it may need their files.
+    /// Whether the program's exits count as failures. It may need files that nodes create, so all must listen first.
     counts: Cell<bool>,
 }
 
@@ -424,7 +424,7 @@ impl ClientWatch {
     }
 }
 
-/// Flushes the disks of a cluster that serves, and gives them the latency that its seed samples.
+/// Flushes the disks of a cluster that serves, and gives them a flush latency that is sampled from the run's seed.
 pub fn flush_disks(cluster: &Cluster) -> Result<(), String> {
     let spec = &cluster.context.site.spec;
     for node in cluster.nodes.iter() {
@@ -438,7 +438,7 @@ pub fn flush_disks(cluster: &Cluster) -> Result<(), String> {
     Ok(())
 }
 
-/// Lets the software [warm up](crate::launcher::Software::warm_up) before the snapshot that exact runs share.
+/// Lets the software [warm up](crate::launcher::Software::warm_up) before the snapshot that deterministic runs share.
 pub async fn warm_up(cluster: &mut Cluster) -> Result<(), String> {
     let (site, launcher) = (cluster.context.site.clone(), cluster.context.launcher.clone());
     let work = timeout(cluster.boot_timeout().into(), launcher.software().warm_up(&site));

@@ -7,7 +7,7 @@ use crate::cluster::state::Cluster;
 use crate::container::{Check, Condition};
 use chaos_node::{Nanos, NodeId};
 
-/// A service that opens no further port for this long may never do so.
+/// If a service opens no further port for this long, the boot assumes that its other declared ports stay closed.
 const GRACE: Nanos = Nanos::from_secs(10);
 /// The boot gives up early if it has lasted [`CRASH_LOOP_TIME`], and each unhealthy service has restarted this often.
 const CRASH_LOOP_RESTARTS: u32 = 6;
@@ -48,7 +48,7 @@ pub(super) fn check_deadlines(
         let startup = service.lifecycle.check.as_ref().map_or_default(Check::startup);
         let allowed = cluster.boot_timeout().max(startup);
         let since = service.first_started.max(cluster.faults.end_of_startup());
-        // After a slow start, the timeout counts from the last port that the service has opened.
+        // In virtual time, keep waiting for a service that has opened no port yet, or has opened one recently.
         let is_slow_start = !service.lifecycle.is_job
             && (service.baseline.ports.is_empty() || now <= service.changed + allowed);
         if now > since + allowed + cluster.context.site.spec.observe
@@ -118,7 +118,7 @@ fn may_start(cluster: &Cluster, id: NodeId, health: &[Health]) -> bool {
                 _ if needed.is_done => true,
                 _ if has_run_hooks(cluster, node).is_err() => false,
                 Condition::Completed => false,
-                // A sidecar may be the one that listens on the ports of its owner.
+                // Only the health check counts: the missing ports may be those of a sidecar that has yet to start.
                 Condition::Healthy
                     if needed.lifecycle.check.is_some()
                         && cluster.sidecars(node.id).any(|sidecar| sidecar.starts() == 0) =>
@@ -129,7 +129,7 @@ fn may_start(cluster: &Cluster, id: NodeId, health: &[Health]) -> bool {
                     health[usize::from(node.id.0) - 1].is_ok()
                         && (shows_health || now > needed.started + STEADY)
                 }
-                // Docker does not wait for the dependency's port. But that race would decide the run before any fault.
+                // Unlike Docker, wait for the dependency's port, so that a startup race does not fail the boot.
                 Condition::Started => {
                     awaited_port(node, now).is_none() || now > needed.first_started + GRACE
                 }
