@@ -1,4 +1,5 @@
-//! Drills: trials that check that a cluster which survives a dead peer also survives a silent one, and that it replaces a dead leader.
+//! Drills are re-executions that keep some replicas down. They check that a cluster which survives a dead peer also
+//! survives a silent (paused or partitioned) peer, and that it replaces a dead leader.
 //!
 //! If a cluster stops serving during a fault, the fault ends too soon to show whether its failover was slow or stuck. So a drill
 //! takes the same nodes away from a fresh cluster, and waits for the maximum time. First a control kills those nodes, because a
@@ -41,8 +42,8 @@ struct Drill {
     waited: Nanos,
 }
 
-/// Runs a drill if the cluster stopped serving during a fault. A failed drill is [kept](Lab::kept) as a failure of the run. Returns
-/// the reason if a drill was inconclusive.
+/// If the cluster stopped serving during a fault, tests a fresh cluster with the same nodes down (a drill). A failed
+/// drill is [kept](Lab::kept) as a failure of the run. Returns the reason if a drill was inconclusive.
 pub(super) async fn probe(lab: &Lab, run: &Case) -> Option<String> {
     let drill = drill(lab, run)?;
     let is_minority = drill.victims.len() <= NodeSpec::Minority.count(drill.replicas).into();
@@ -78,7 +79,7 @@ pub(super) async fn probe(lab: &Lab, run: &Case) -> Option<String> {
         Continue(())
     };
     let doubt = trials.await.break_value().flatten();
-    // A repetition of this run says nothing about other runs, so they must not skip their own drill because of it.
+    // Let later runs skip this test only if it did not involve repeating this run, which says nothing about them.
     if doubt.is_none() && !is_repeated {
         lab.end_probe(probe, began);
     }
@@ -103,7 +104,7 @@ impl Drill {
     }
 }
 
-/// Runs the control of a drill, and continues only if a fresh cluster serves with `victims` killed.
+/// Kills `victims` in a fresh cluster, as a control, and continues only if the cluster serves without them.
 async fn control(lab: &Lab, drill: &Drill, victims: &[NodeSpec]) -> Next {
     let names_nodes = victims.iter().any(|victim| matches!(victim, NodeSpec::Node(_)));
     let is_random = names_nodes && !lab.context.world.is_deterministic();
@@ -191,8 +192,8 @@ async fn execute(lab: &Lab, drill: Plan) -> Next {
     }))
 }
 
-/// The plan of the run, with a drill of the same victims at its end. `None` unless a step of a generated script timed out, and all
-/// nodes have the same role.
+/// The run's plan, ending with a test that the cluster serves while the same victims stay dead. `None` unless a step of
+/// a generated script timed out, and all nodes have the same role.
 fn ending_with(Case { plan, execution, .. }: &Case, drill: &Drill) -> Option<Plan> {
     let has_waited =
         plan.has_generated_steps() && matches!(execution.script, Some(ScriptEnd::Failed(_)));

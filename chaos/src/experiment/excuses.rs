@@ -24,7 +24,7 @@ use std::collections::BTreeSet;
 
 pub(super) struct Excuse {
     pub purpose: Purpose,
-    /// Returns the violated properties of a run that this excuse could explain.
+    /// Returns the violated properties of a run that could be false positives with this cause.
     pub suspects: fn(&Case) -> Vec<Property>,
     /// Builds the plan of the control, or returns `None` if the excuse does not apply. Without a control, `explains` gets the run twice.
     pub control: Option<fn(&Case, &Context) -> Option<Plan>>,
@@ -52,13 +52,13 @@ impl Explanation {
 const EXCUSES: [Excuse; 9] =
     [BAN, NEW_VERSION, jobs::EXCUSE, EXPIRY, REFUSAL, LOGIN, terminal::EXCUSE, HANG, CONCURRENCY];
 
-/// Filters the failures of an execution: first through the excuses, and then through the workload's accepted findings. Afterwards
+/// Filters out the failures that the test itself caused, and then those that the workload accepts as known. Afterwards
 /// the [open](Case::open) failures are new bugs of the system under test.
 pub(super) async fn settle(lab: &Lab, case: Case) -> (Case, Vec<Diagnostic>) {
     let mut diagnostics = Vec::new();
     let case = known::after_short_wait(lab, case, &mut diagnostics).await;
     let mut case = after_date_jump(lab, case).await;
-    // A failure that is already known to be accepted needs no control. An excuse clears `is_accepted`, so `accept` sets it again below.
+    // Known, accepted failures need no control run. The controls clear `is_accepted`, so `accept` sets it again below.
     acceptance::accept_known(lab, &mut case);
     if !case.failures.is_empty() && case.open().next().is_none() {
         return (case, diagnostics);
@@ -155,8 +155,8 @@ pub(super) fn load_of(Case { plan, execution, .. }: &Case) -> Plan {
     plan.as_executed(execution).with_duration(plan.schedule.duration.min(duration))
 }
 
-/// The excuse that data has expired. Some runs last for minutes, in which a correct store may let its data expire. So the loss of
-/// old data counts only if a control without faults keeps its data for as long.
+/// Rules out expiry by design. Some runs last for minutes, in which a correct store may let its data expire. So the
+/// loss of old data counts only if a control run without faults keeps its data for as long.
 const EXPIRY: Excuse = Excuse {
     purpose: Purpose::Expiry,
     suspects: |run| {
@@ -198,7 +198,7 @@ const EXPIRY: Excuse = Excuse {
 /// The age from which data may have expired by design. An ordinary run may last this long, so younger data must be kept.
 const MIN_AGE: Nanos = Nanos::from_secs(10);
 
-/// The time at which the final reads had succeeded, and the wait for the baseline's operations had ended.
+/// The time by which the final reads had succeeded, and the health checks after the faults had ended.
 fn end_of_wait(Case { execution, .. }: &Case) -> Option<Nanos> {
     let compared = Samples::of(execution, Stage::Operations).map(|(stamp, _)| stamp.time);
     execution.phases.recovered.max(compared)
@@ -229,8 +229,8 @@ fn old_data(case: &Case) -> impl Iterator<Item = (Property, Nanos)> {
     })
 }
 
-/// The excuse that the server refuses requests by design: it may have a quota, a session that expires, or a cart that fills up. A
-/// refusal at the end of a run counts only if the server serves the same load without faults.
+/// Rules out refusals by design: a server may have a quota, a session that expires, or a cart that fills up. A refusal
+/// at the end of a run counts only if the server serves the same load without faults.
 const REFUSAL: Excuse = Excuse {
     purpose: Purpose::Control,
     suspects: |run| if run.plan.target.server().is_some() { awaited(run) } else { Vec::new() },
@@ -249,7 +249,7 @@ const REFUSAL: Excuse = Excuse {
         calm.oracle
             .checks
             .extend(BTreeSet::from_iter(awaited(run).into_iter().chain([Property::RECOVERY])));
-        // Make the control try the refused write, which the run may have sent only in its drill.
+        // Make the control try the refused write, which the run may have sent only in its final test with nodes down.
         if !calm.baseline.operations.contains(&operation)
             && calm.load.write.as_ref() == Some(&operation)
         {
@@ -286,8 +286,8 @@ const REFUSAL: Excuse = Excuse {
     },
 };
 
-/// The excuse that a rate limiter banned the client after a pause, when all queued requests arrived at once. No control can send
-/// requests that fast, so HTTP 429 at the end of a run with a pause is inconclusive.
+/// Rules out that a rate limiter banned the client after a pause, when all queued requests arrived at once. No control
+/// run can send requests that fast, so HTTP 429 at the end of a run with a pause is inconclusive.
 const BAN: Excuse = Excuse {
     purpose: Purpose::Control,
     suspects: awaited,
@@ -350,8 +350,8 @@ fn with_burst(mut calm: Plan, Case { execution, .. }: &Case) -> Plan {
     calm
 }
 
-/// The excuse that a restart ended the client's session. Unless the workload marks its login steps, a refusal counts only if it
-/// persists in a control that repeats the `setup` steps which capture a value, such as a token.
+/// Rules out that a restart merely ended the client's session. Unless the workload marks its login steps, a refusal
+/// counts only if it persists in a control run that repeats the `setup` steps which capture a value, such as a token.
 const LOGIN: Excuse = Excuse {
     purpose: Purpose::Control,
     suspects: awaited,
@@ -382,7 +382,7 @@ const LOGIN: Excuse = Excuse {
     },
 };
 
-/// The excuse that the workload's `upgrade` is misconfigured. It applies if the new version cannot boot even in a fresh cluster.
+/// Rules out a misconfigured `upgrade`: a crash does not count if the new version cannot boot even in a fresh cluster.
 const NEW_VERSION: Excuse = Excuse {
     purpose: Purpose::Control,
     suspects: |run| {
@@ -422,7 +422,7 @@ fn recovery_if(run: &Case, shows: fn(&Case) -> bool) -> Vec<Property> {
     Vec::from_iter((run.violates(Property::RECOVERY) && shows(run)).then_some(Property::RECOVERY))
 }
 
-/// The excuse that the client program hangs by itself. Its hang violates `recovery` only if it does not hang without faults.
+/// Rules out that the client program hangs by itself. A hang violates `recovery` only if a run without faults has none.
 const HANG: Excuse = Excuse {
     purpose: Purpose::Control,
     suspects: |run| recovery_if(run, has_hung),
@@ -446,8 +446,8 @@ fn has_hung(case: &Case) -> bool {
     Note::all(&case.execution).any(|(_, note)| matches!(note, Note::ClientHung(_)))
 }
 
-/// The excuse that concurrent reads fail because the data has grown, which makes them slower until they hit an existing limit. They
-/// violate `recovery` only if they succeed in a control without faults.
+/// Rules out that concurrent reads fail only because more data has made them slower, until they hit an existing limit.
+/// They violate `recovery` only if they succeed in a control run without faults.
 const CONCURRENCY: Excuse = Excuse {
     purpose: Purpose::Control,
     suspects: |run| recovery_if(run, has_lost_concurrency),
@@ -464,7 +464,7 @@ fn has_lost_concurrency(case: &Case) -> bool {
     matches!(first_loss(case), Some(Probe::Concurrent(_)))
 }
 
-/// The first probe that succeeded before the faults and fails after them.
+/// The first health check, such as a kind of request, that succeeded before the faults and fails after them.
 pub(super) fn first_loss(case: &Case) -> Option<Probe> {
     let (_, samples) = Samples::of(&case.execution, Stage::Operations)?;
     Some(samples.lost().first()?.probe.clone())

@@ -21,7 +21,7 @@ pub struct Context {
     pub accepted: BTreeSet<Id>,
     /// The property that the workload is expected to violate.
     pub expected: Option<Property>,
-    /// The run that distinguishes one-off jobs from services. `None` if no container is ever excused as a job.
+    /// The fault-free run that tells one-off jobs from services. `None` if no container's exit may be excused.
     pub watch: Option<Watch>,
     /// Whether chaos may follow a run with a drill, which keeps some nodes down until the cluster serves without them.
     pub may_drill: bool,
@@ -57,17 +57,17 @@ pub enum Purpose {
     AfterJobs,
     /// A repetition because the host stalled during the run. The scheduler runs few other trials at the same time.
     AfterStall,
-    /// A repetition with as few baseline requests as possible, because the usual ones may have used up a quota.
+    /// A repetition with the fewest health-check requests, because the usual number may have used up a quota.
     FewerProbes,
     /// A repetition with the full wait for recovery, because the run had a shortened wait and its failure is not a known one.
     WholeWait,
     /// A boot with another seed, because a node exited during the first boot.
     AnotherBoot,
-    /// A repetition with the baseline of a fault-free boot, because a fault was injected before the run recorded its own.
+    /// A repetition that must match what works after a fault-free boot, because the run's own boot had a fault.
     CleanBaseline,
     /// A control for a run that failed after chaos advanced the wall clock: either without that jump, or without the faults.
     SameDate,
-    /// The victims of a fault stay absent until the cluster serves without them.
+    /// A test in which the victims of a fault stay down until the cluster serves without them.
     Drill,
     /// A control with a few writes and then a long idle time, to see whether data expires by design.
     Expiry,
@@ -184,7 +184,7 @@ impl<T> Experiment<T> {
         state.queues.values().next_back().is_some_and(|queue| queue.purpose == Purpose::AfterStall)
     }
 
-    /// Whether the result of a trial can still matter.
+    /// Whether the experiment still needs the result of this execution.
     pub fn awaits(&self, trial: TrialId) -> bool {
         self.lab.state().queues.contains_key(&trial.series)
     }
@@ -239,7 +239,7 @@ impl Lab {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Starts the examination of `run`, and counts its cost. `skipped` are the probes that earlier runs have already concluded.
+    /// Starts examining `run`, and counts its cost. `skipped` are system-wide tests that earlier runs have done.
     pub fn begin(&self, run: &Case, skipped: Vec<Probe>) {
         self.state().spent.add(Purpose::Run, &run.execution);
         self.state().skipped = skipped;
@@ -249,7 +249,7 @@ impl Lab {
         self.state().spent.clone()
     }
 
-    /// Starts a probe, and returns the cost so far, to be passed to `end_probe`. `None` if this run skips the probe.
+    /// Starts a system-wide test, and returns the cost so far for `end_probe`. `None` if this run skips the test.
     pub(super) fn begin_probe(&self, probe: &Probe) -> Option<u64> {
         let state = self.state();
         (!state.skipped.contains(probe)).then_some(state.spent.cost)
@@ -259,7 +259,7 @@ impl Lab {
         self.state().spent.conclude(probe, began);
     }
 
-    /// The probes that this run skips because earlier runs have concluded them. Empty when the search decides to repeat them.
+    /// The system-wide tests that earlier runs have done, and this run skips. Empty if the search wants them repeated.
     pub(super) fn skipped(&self) -> Vec<Probe> {
         self.state().skipped.clone()
     }
@@ -382,7 +382,7 @@ impl Lab {
     }
 }
 
-/// Trials whose results are read in order. Dropping it cancels the rest.
+/// A batch of requested executions, whose results are read in order. Dropping it cancels the remaining executions.
 pub(super) struct Series<'a> {
     lab: &'a Lab,
     number: usize,

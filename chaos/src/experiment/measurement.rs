@@ -27,20 +27,20 @@ pub struct Measurement {
     pub rejected: Option<Rate>,
 }
 
-/// What a trial says about a failure.
+/// What one re-execution says about a known failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum TrialResult {
     SameFailure,
     /// A stale read instead of a lost write, or the reverse.
     Sibling,
-    /// Another violation of its property, which may be the same bug in a new form.
+    /// Another violation of the same property, which may be the same bug in a new form.
     OtherFailure,
     Passed,
     Inconclusive,
 }
 
 impl TrialResult {
-    /// Whether the failure occurred again. A sibling counts, because one bug may show as a stale read or as a lost write.
+    /// Whether the failure occurred again. `Sibling` counts: one bug may show as a stale read or as a lost write.
     pub(super) fn is_recurrence(self) -> bool {
         matches!(self, TrialResult::SameFailure | TrialResult::Sibling)
     }
@@ -118,7 +118,7 @@ async fn sample(lab: &Lab, plan: Plan, signature: &Signature) -> Measurement {
     let mut trials = lab.series(Purpose::AnotherSchedule, 4 * budget, move |number| {
         neighbour(&center, number as u64)
     });
-    // Witnesses are collected only from trials with exactly the same failure, which `same` counts.
+    // `same` counts the executions with exactly this failure. Only they show what a fixed run must do (`witnesses`).
     let (mut same, mut rate) = (0, None::<Rate>);
     let (mut witnesses, mut inconclusive) = (BTreeMap::<Witness, u64>::new(), 0);
     while inconclusive < MAX_INCONCLUSIVE
@@ -144,7 +144,7 @@ async fn sample(lab: &Lab, plan: Plan, signature: &Signature) -> Measurement {
             break;
         }
     }
-    // Keep the witnesses of every failed trial, and subtests that failed more than once. One that failed once may have a random name.
+    // Require of a fix what all failing runs did, and subtests that failed twice. Other subtest names may be random.
     witnesses.retain(|witness, times| {
         *times == same || (*times > 1 && matches!(witness, Witness::Test(_)))
     });

@@ -34,7 +34,7 @@ pub async fn narrow(lab: Lab, run: Case, signature: Signature) -> Narrowed {
             return Narrowed { case: None, is_provisional: true };
         };
         let suspects = &failure.id.needs;
-        // Skip the sets of faults that would give the id of an accepted finding. The module `acceptance` decides those.
+        // Skip the sets of faults that would make this a finding that the workload accepts. `acceptance` decides those.
         let is_fewer = |needs: &Needs| {
             needs.is_subset(suspects)
                 && needs != suspects

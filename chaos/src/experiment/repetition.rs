@@ -116,7 +116,7 @@ fn unknown_properties(run: &Case) -> Vec<Property> {
     unknown.map(|outcome| outcome.property).collect()
 }
 
-/// The run's plan with a minimal baseline, if the run is unknown and the baseline's many requests may have used up a quota.
+/// The run's plan with the fewest health-check requests, if its verdict is unknown and they may have used up a quota.
 pub(super) fn with_fewer_probes(run: &Case) -> Option<Plan> {
     let baseline = &run.plan.baseline;
     let probes = baseline.operations.len() * baseline.streak as usize
@@ -153,8 +153,8 @@ pub(super) async fn after_boot(lab: &Lab, mut run: Case) -> Case {
     run
 }
 
-/// Resolves a run with a fault during the boot. That fault precedes the baseline, so a node that it broke for good would go
-/// unnoticed. If more operations succeed after a fault-free boot, the run is repeated with that boot's baseline.
+/// A fault during the boot precedes the check of what works before the faults, so a node that it broke for good would
+/// go unnoticed. If more operations succeed after a fault-free boot, the run is repeated, and must pass those too.
 pub(super) async fn after_startup_faults(lab: &Lab, run: Case) -> Case {
     let samples = |case: &Case| Some(Samples::of(&case.execution, Stage::Operations)?.1);
     let is_in_doubt = run.status() == Status::Valid

@@ -24,7 +24,7 @@ pub enum Probe {
     Drill {
         victims: Vec<NodeSpec>,
         silence: Option<Silence>,
-        /// The victims of the drill that would end a repetition of the run.
+        /// The nodes that would stay dead at the end of a repetition of the run.
         repetition: Option<Vec<NodeSpec>>,
     },
 }
@@ -33,10 +33,10 @@ pub enum Probe {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Spent {
-    /// The cost of the run, and of its trials other than probes.
+    /// The cost of the run and its re-executions, except for system-wide tests, which count as `probe_cost`.
     pub cost: u64,
     pub probe_cost: u64,
-    /// The probes that this run has concluded, which later runs may skip.
+    /// The system-wide tests that this run has completed, which later runs may skip.
     pub probes: Vec<Probe>,
     /// Whether the run is unknown only because it stopped waiting at a known finding.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
@@ -52,7 +52,7 @@ impl Spent {
         }
     }
 
-    /// Records a finished probe, and moves all cost that was added since the total was `earlier` from `cost` to `probe_cost`.
+    /// Records a finished system-wide test, and moves the cost added since `cost` was `earlier` to `probe_cost`.
     pub(super) fn conclude(&mut self, probe: Probe, earlier: u64) {
         self.probe_cost += self.cost - earlier;
         self.cost = earlier;

@@ -32,7 +32,7 @@ fn with_terminal(run: &Case) -> Option<Plan> {
     (plan.target.server_mut()?.terminal.replace(true) != Some(true)).then_some(plan)
 }
 
-/// The excuse that a node only seems to have the wrong role, because its latest log line is still in a buffer.
+/// Rules out that a node only seems to have the wrong role, because its latest log line is still in a buffer.
 pub(super) const EXCUSE: Excuse = Excuse {
     purpose: Purpose::Terminal,
     suspects: |run| OF_ROLES.into_iter().filter(|property| run.violates(*property)).collect(),

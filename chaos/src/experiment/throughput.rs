@@ -55,7 +55,7 @@ pub(super) async fn compare(lab: &Lab, run: &Case) -> Option<Diagnostic> {
     })
 }
 
-/// Whether the last requests of some kind took much longer than in the baseline, or a backlog was worked off slowly.
+/// Whether the last requests of some kind were much slower than before the faults, or a backlog drained slowly.
 fn ends_slowly(execution: &Execution) -> Option<bool> {
     let (ready, healed) = (execution.phases.ready?.0, execution.phases.healed?.0);
     let operations = Timeline::of(execution).operations;

@@ -475,8 +475,8 @@ impl Verifier<'_> {
         }
     }
 
-    /// Looks for the missing witnesses in a control without faults. A correct fix may refuse an operation during a fault, as an
-    /// isolated leader must, but it has to serve that operation without faults.
+    /// Runs without faults, to look for the required operations or tests that have not succeeded yet. A correct fix may
+    /// refuse an operation during a fault, as an isolated leader must, but has to serve it without faults.
     async fn evidence(&mut self) {
         if !self.unseen.is_empty()
             && let Some(calm) = self.lab.execute(Purpose::Control, without_faults(self.run)).await
@@ -513,7 +513,7 @@ impl Verifier<'_> {
         }
     }
 
-    /// Like `judge`, for a trial with other faults than the counterexample. It first goes through excuses and acceptance, like any run.
+    /// Like `judge`, for a run with other faults. It first filters out false positives and accepted findings.
     async fn judge_other(&mut self, trial: Case, accepted: &mut Vec<Id>) -> Option<bool> {
         let (trial, doubts) = settle(self.lab, trial).await;
         self.result.missing = unproven_acceptance(&doubts);

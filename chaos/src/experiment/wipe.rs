@@ -76,7 +76,7 @@ pub fn plan(ordinary: &Plan) -> Option<Plan> {
     Some(plan)
 }
 
-/// Operations for a plan without planned clients: those that its script submits, or else samples of its baseline operations.
+/// Operations for a plan without planned clients: those that its script submits, or else samples of its health checks.
 fn without_clients(plan: &Plan, api: &Profile) -> Vec<PlannedOperation> {
     let mut all = Vec::new();
     for step in plan.script() {

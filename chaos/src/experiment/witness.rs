@@ -30,7 +30,7 @@ pub enum Witness {
 }
 
 impl Witness {
-    /// The witnesses of a failure: the test or assertion that failed, or else the operations that succeeded in its execution.
+    /// What must succeed after a fix: the failed test or assertion, or else the operations that succeeded in `case`.
     pub fn of(case: &Case, signature: &Signature) -> BTreeSet<Witness> {
         let Some(violation) = signature.violation(&case.plan, &case.execution, &case.outcomes)
         else {
@@ -70,7 +70,7 @@ impl Witness {
         successes(case).filter_map(witness).collect()
     }
 
-    /// The test that the flaw of a failed test command names. `None` if the flaw is only a timeout, an exit status or a signal.
+    /// The test named in a failed command's description (`flaw`). `None` for a bare timeout, exit status or signal.
     pub fn of_failed_command(flaw: &str) -> Option<Witness> {
         let is_unnamed =
             flaw == "timeout" || flaw.starts_with("exit-status-") || flaw.starts_with("signal-");

@@ -1,7 +1,7 @@
-//! What operators do to a running system: the faults `command`, `upgrade` and `wipe`, and the client's own operations.
+//! Actions are what operators do to a running system: `command`, `upgrade`, `wipe`, and custom client operations.
 //!
-//! An action is not crossed with loads, data or moments. The list has each one alone, each pair at once, and a fault at each
-//! I/O point that one causes.
+//! The search does not vary the load, data or timing of an action. It tries each action alone, each pair of actions at
+//! once, and a fault at each I/O point (a file change or a send) that an action causes.
 
 use super::allowed::{self, Allowed};
 use super::ledger::EntryId;
@@ -13,7 +13,7 @@ use crate::plan::script::{NodeRef, Selection};
 use crate::workload::Workload;
 use chaos_node::{Nanos, NodeId, Operation};
 
-/// How long clients repeat one of their own operations.
+/// How long clients keep repeating a custom operation that the workload defines.
 const OPERATION_LASTS: Nanos = Nanos::from_millis(300);
 
 #[derive(Clone)]
@@ -25,20 +25,20 @@ pub(super) enum Deed {
 #[derive(Clone)]
 pub(super) struct Action {
     pub deed: Deed,
-    /// Such as `wipe of a follower`.
+    /// The name in reports, such as `wipe of a follower`.
     pub name: String,
-    /// The index of the first action that does the same, perhaps at another node.
+    /// The index of the first action that differs from this action at most in its node.
     pub origin: usize,
-    /// The first node of its role.
+    /// The node role that the action targets, identified by the first node of that role.
     pub role: NodeId,
-    /// None if its fault chooses the nodes.
+    /// The nodes that the action targets. `None` if its fault chooses them.
     pub on: Option<Selection>,
     pub lasts: Nanos,
     /// The time between two injections, if the workload states it.
     pub every: Option<Nanos>,
-    /// The number of injections that it takes.
+    /// The number of injections in the whole action. A rolling upgrade has at least one per node.
     pub steps: u64,
-    /// The entry that tries it alone, if this shard has that.
+    /// The to-do entry for testing this action alone. `None` if another shard tests it.
     pub entry: Option<EntryId>,
 }
 
@@ -55,7 +55,7 @@ impl Action {
         matches!(self.deed, Deed::Fault(Fault::Upgrade(_)))
     }
 
-    /// Whether a run can have it any number of times.
+    /// Whether one run may perform this action any number of times.
     pub fn is_repeatable(&self) -> bool {
         self.every.is_none() && !self.is_upgrade()
     }
@@ -84,7 +84,7 @@ pub(super) fn all(workload: &Workload) -> Vec<Action> {
     list.all
 }
 
-/// The actions that may be under way at once, by their indexes. Clients mix their own operations anyway.
+/// Index pairs of the actions to run concurrently. Two client operations form no pair: any load mixes them.
 pub(super) fn pairs(actions: &[Action]) -> Vec<[usize; 2]> {
     let mut candidates = Vec::from_iter(0..actions.len());
     candidates.retain(|index| actions[*index].origin == *index && !actions[*index].restarts());
@@ -107,7 +107,6 @@ struct List<'a> {
 }
 
 impl List<'_> {
-    /// The next action of the list, without its nodes.
     fn action(&self, deed: Deed, name: String, lasts: Nanos) -> Action {
         let (origin, role) = (self.all.len(), NodeId(1));
         Action { deed, name, origin, role, on: None, lasts, every: None, steps: 1, entry: None }
@@ -139,7 +138,7 @@ impl List<'_> {
         if self.all.len() > known {
             return;
         }
-        // The workload wants it at the leader, at several nodes, or at one after the other.
+        // The fault cannot target a chosen node: the workload aims it at the leader, several nodes, or each in turn.
         for fault in allowed.forms() {
             let mut action = self.of_fault(allowed, fault);
             action.role = role_of(self.workload, allowed.exposed[0]);
@@ -150,7 +149,7 @@ impl List<'_> {
         }
     }
 
-    /// Adds an action at the leader and at a follower, if it may have those victims among the nodes of a role.
+    /// Adds `action` once for the leader and once for a follower. `victims` are the `replicas` that it may target.
     fn add_at(&mut self, action: &Action, replicas: &[NodeId], victims: &[NodeId]) {
         let others = (1..=self.workload.nodes).map(NodeId).filter(|node| !victims.contains(node));
         let not = Vec::from_iter(others.map(NodeSpec::Node).map(NodeRef::Spec));

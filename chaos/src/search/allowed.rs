@@ -1,24 +1,25 @@
-//! The faults that a generator may aim: only such as the workload's own seeds could inject.
+//! The faults that the search may inject, which are only those that a randomly sampled run of the workload could have.
 
 use crate::faults::partition::{Partition, Shape};
 use crate::faults::{Fault, NodeSpec, Source};
 use crate::workload::Workload;
 use chaos_node::NodeId;
 
-/// A fault of the workload, with all its forms.
+/// A fault of the workload, with its variants (`forms`), such as the shapes of a partition.
 pub(super) struct Allowed {
     pub(super) source: Source,
     forms: Vec<Fault>,
-    /// The nodes whose roles allow it.
+    /// The nodes whose roles allow this fault.
     pub(super) exposed: Vec<NodeId>,
 }
 
-/// Those of unmodified programs. Protocols that chaos hosts report their events, at which their seeds aim already.
+/// The allowed faults if the target is an unmodified program. Empty for a Rust protocol that chaos hosts, because its
+/// randomly sampled runs already trigger faults at the events that it reports.
 pub(super) fn all(workload: &Workload) -> Vec<Allowed> {
     if workload.is_external { of_any_target(workload) } else { Vec::new() }
 }
 
-/// Empty where the user has decided what happens: by `steps`, `variants`, `swarm: false` or `when`.
+/// The allowed faults. Those that the user has fixed by `steps`, `variants`, `swarm: false` or `when` are left out.
 pub(super) fn of_any_target(workload: &Workload) -> Vec<Allowed> {
     let is_open = workload.swarm && workload.variants.is_empty();
     let allowed = |source: &Source| {
@@ -35,13 +36,13 @@ pub(super) fn exposes(workload: &Workload, node: NodeId, kind: &str) -> bool {
 }
 
 impl Allowed {
-    /// Its forms with these victims: a node, the leader, or all.
+    /// The variants of this fault that may be aimed at `victims`: one node, the leader, or all nodes.
     pub(super) fn on(&self, victims: NodeSpec) -> Vec<Fault> {
         let aimed = self.forms.iter().filter_map(|form| self.aim(form.clone(), victims));
         aimed.filter(|fault| fault.can_hit(&self.exposed)).collect()
     }
 
-    /// Its forms with their own victims.
+    /// The variants of this fault with the victims that the workload gave them.
     pub(super) fn forms(&self) -> impl Iterator<Item = &Fault> {
         self.forms.iter().filter(|form| form.can_hit(&self.exposed))
     }

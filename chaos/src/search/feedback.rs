@@ -21,11 +21,11 @@ use chaos_property::ScriptEnd;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// The rarest features of a run that are kept. A campaign stores them, so that it can be resumed.
+/// How many I/O points and assertions of a run are kept, the rarest first. A campaign stores them for `--resume`.
 const MOST: usize = 200;
 
-/// One sighting of each feature at each node. A child has only those after its new fault, and the run of an action those
-/// before its crash.
+/// The I/O points and rare assertions that a run reached, once per node. A run that replays another with one more fault
+/// counts only those after that fault. A run of an operator action counts only those before its closing crash.
 pub fn feedback(plan: &Plan, execution: &Recorded) -> Vec<Sighting> {
     let ready = execution.phases.ready.unwrap_or_default();
     let from = match plan.id.lineage.as_ref().and_then(|it| it.parent) {
@@ -63,9 +63,9 @@ pub fn feedback(plan: &Plan, execution: &Recorded) -> Vec<Sighting> {
 }
 
 pub struct RunResult {
-    /// It needs no clients.
+    /// The plan of the run. Its client operations may be omitted, because the search does not read them.
     pub plan: Plan,
-    /// The [`feedback`] of a valid run.
+    /// The I/O points and assertions that the run reached ([`feedback`]), if the run is valid.
     pub reached: Vec<Sighting>,
     pub progress: Progress,
     pub failures: Vec<Id>,
@@ -77,37 +77,37 @@ pub struct RunResult {
 pub struct Progress {
     /// The name of the generator that proposed the run. None if the search did not plan it.
     pub generator: Option<String>,
-    /// The names of what it was to try.
+    /// The names of the fault scenarios that the run was to try.
     pub entries: Vec<String>,
-    /// For each episode that began before the violation, whether its faults were injected, and at their I/O point.
-    /// Empty if they have no verdict.
+    /// For each episode (one fault scenario in the script) that began before any violation: whether its faults were
+    /// injected as planned. Empty if the run has no verdict.
     pub episodes: Vec<bool>,
     pub(super) is_violated: bool,
-    /// The name of the episode that showed the violation.
+    /// The name of the fault scenario during which the violation appeared.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub failed_in: Option<String>,
-    /// The result of [`values`](crate::experiment::values), if that followed the run.
+    /// The largest value size that the program stores, if [`values`](crate::experiment::values) measured it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub value_size: Option<u32>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) backlog_pace: Option<Nanos>,
-    /// By the run and its trials.
+    /// The cost of the run and of its re-executions.
     pub spent: Spent,
-    /// Those that were acknowledged.
+    /// The number of acknowledged writes.
     pub(super) writes: u64,
     /// The longest time for which a node was dead, paused or cut off.
     pub(super) outage: Nanos,
-    /// From the end of the faults to the end of a valid run.
+    /// The time from the end of the faults to the end of the run, if the run is valid.
     pub(super) recovery: Nanos,
 }
 
 impl Progress {
-    /// Takes the run before its trials.
+    /// Records what the run did. Call it with the original run, before any re-execution.
     pub fn measure(&mut self, Case { plan, execution, outcomes, .. }: &Case) {
         let seen = foremost(outcomes).and_then(|violation| violation.time);
         self.episodes = episodes(plan, execution, seen);
         self.backlog_pace = backlog_pace(plan, execution);
-        // Any episode may have caused a violation that none of them has noticed.
+        // If the script passed all its health checks, any of its fault scenarios may have caused the violation.
         let is_ambiguous = self.entries.len() > 1
             && execution.script == Some(ScriptEnd::Passed)
             && seen.is_none_or(|seen| Some(seen) > execution.phases.healed);
@@ -132,7 +132,7 @@ impl Progress {
             .map_or(Nanos::ZERO, |healed| execution.phases.end.saturating_sub(healed));
     }
 
-    /// Takes the verdict that the trials have given the run.
+    /// Records the final verdict of the run, after controls and other re-executions.
     pub fn conclude(&mut self, verdict: Status, spent: Spent) {
         let verdict = if spent.is_repetition { Status::Invalid } else { verdict };
         if verdict != Status::Valid {
@@ -154,12 +154,12 @@ impl Progress {
 
 fn episodes(plan: &Plan, execution: &Recorded, seen: Option<Nanos>) -> Vec<bool> {
     if plan.script().is_empty() {
-        // The last fault of a child is its own. A seed has no fault that it must inject.
+        // A plan of the search had to inject its last fault. A randomly sampled plan has no fault that it must inject.
         let last = before_drill(execution).last().filter(|_| plan.id.lineage.is_some());
         return vec![last.is_none_or(|record| record.applied.is_some())];
     }
     let begun = episodes_begun(execution, seen);
-    // Each step of an episode injects one fault, so steps and records are in the same order.
+    // Each `Inject` step leaves one fault record, so steps and records are in the same order.
     let mut records = before_drill(execution).iter();
     let mut episodes = Vec::new();
     for steps in
@@ -168,7 +168,7 @@ fn episodes(plan: &Plan, execution: &Recorded, seen: Option<Nanos>) -> Vec<bool>
         let count = steps.iter().filter(|step| matches!(step.act, Act::Inject { .. })).count();
         let own: Vec<_> = records.by_ref().take(count).collect();
         episodes.push(if steps.iter().any(|step| matches!(step.act, Act::Watch { .. })) {
-            // Only a fault at a point was attempted before it was applied.
+            // A fault that waited for its I/O point was applied later than attempted. Otherwise the point was missed.
             own.iter().any(|record| record.applied > Some(record.attempted))
         } else {
             own.len() == count && own.iter().all(|record| record.applied.is_some())
@@ -177,15 +177,15 @@ fn episodes(plan: &Plan, execution: &Recorded, seen: Option<Nanos>) -> Vec<bool>
     episodes
 }
 
-/// The number of episodes that began before a violation at this time.
+/// The number of episodes (sections of the script) that had begun at `seen`, the time of the violation.
 pub(crate) fn episodes_begun(execution: &Recorded, seen: Option<Nanos>) -> usize {
     let marks = execution.trace.iter().filter(|traced| traced.observation.event() == EPISODE);
     marks.filter(|mark| seen.is_none_or(|seen| mark.time <= seen)).count()
 }
 
-/// The cost of a run that nothing measures: about the milliseconds that it takes in real time. Simulated runs are alike.
+/// Estimates a run's cost as its milliseconds in real time. All simulated runs get the same cost.
 pub(super) fn estimate(state: &State, plan: Option<&Plan>) -> u64 {
-    // A boot, a restart or a failover.
+    // The assumed duration of a boot, a restart or a failover.
     let reaction = Nanos::from_secs(1);
     let time = match plan {
         _ if state.world == WorldKind::Sim => Nanos::ZERO,

@@ -1,10 +1,10 @@
-//! What a campaign has to try, and what became of each entry. The summary and `-n auto` read only this.
+//! The to-do list of a campaign: each fault scenario to try, and its status. The summary and `-n auto` read this list.
 
 use crate::diagnostic::Diagnostic;
 use chaos_node::Nanos;
 use std::collections::BTreeSet;
 
-/// The size of an entry that takes a whole run.
+/// The size of an entry that needs a whole run to itself. Eight entries of size 1 share a run.
 pub(super) const RUN: u64 = 8;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -21,10 +21,10 @@ pub(super) enum Status {
 pub(super) struct Entry {
     pub name: String,
     pub status: Status,
-    /// Whether a run has failed to reach it.
+    /// Whether an earlier run was to try this entry, but did not inject its fault as planned.
     pub was_missed: bool,
     generator: &'static str,
-    /// The part of a [`RUN`] that it takes. 0 if it lies beyond `-n auto`.
+    /// The part of a [`RUN`] that this entry takes. 0 if it is optional, so that `-n auto` does not wait for it.
     size: u64,
 }
 
@@ -33,7 +33,7 @@ pub(super) struct Ledger {
     entries: Vec<Entry>,
     /// What the workload, the mode or the program rules out, with the reasons.
     pub excluded: Vec<String>,
-    /// The largest amounts in runs with a verdict.
+    /// The most writes and megabytes, and the longest outage and idle time, of any run with a verdict.
     pub writes: u64,
     pub megabytes: u64,
     pub outage: Nanos,
@@ -71,7 +71,7 @@ impl Ledger {
         self.entries[id.0].status = status;
     }
 
-    /// Gives an entry that a run did not reach one more attempt.
+    /// Makes an entry pending again after a run failed to try it. After the second failure it counts as missed.
     pub fn retry(&mut self, id: EntryId) {
         let entry = &mut self.entries[id.0];
         entry.status = if entry.was_missed { Status::Missed } else { Status::Pending };

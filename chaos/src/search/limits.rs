@@ -1,4 +1,4 @@
-//! What a workload or a mode rules out, and why. A requirement rules out only the entries that have it.
+//! Which tests a workload or a mode rules out. Each `of_*` function names the setting that rules out one kind of test.
 
 use super::listed::ListedFault;
 use super::situation::{Data, Load};
@@ -11,7 +11,7 @@ use crate::world::WorldKind;
 use chaos_node::Nanos;
 use std::collections::BTreeSet;
 
-/// Whether a cause holds, and its name.
+/// Whether a setting that rules out a test is present, and its name for messages.
 type Cause = (bool, &'static str);
 
 fn first(causes: &[Cause]) -> Option<&'static str> {
@@ -35,7 +35,7 @@ fn is_inexact(world: WorldKind) -> Cause {
     (world != WorldKind::Exact, "running without `--exact`")
 }
 
-/// Why faults cannot wait for the system.
+/// The setting, if any, that rules out generated scripts, whose faults wait for the system to react.
 pub(super) fn of_scripts(workload: &Workload) -> Option<&'static str> {
     first(&[
         (!workload.is_default.duration, "`duration`"),
@@ -45,14 +45,14 @@ pub(super) fn of_scripts(workload: &Workload) -> Option<&'static str> {
     ])
 }
 
-/// Why no script can check health between two faults.
+/// The setting, if any, that rules out scripts which check the cluster's health between two faults.
 pub(super) fn of_episodes(workload: &Workload) -> Option<&'static str> {
     let writes = workload.operations.iter().any(|(known, weight)| *weight > 0 && !known.reads);
     let only_reads = workload.target.is_clientless() || !writes;
     of_scripts(workload).or(first(&[(only_reads, "the lack of a `client` that writes")]))
 }
 
-/// Why no outage lasts for minutes. Test commands would run all the time.
+/// The setting, if any, that rules out outages of minutes. A test template would run its commands all that time.
 pub(super) fn of_minutes(workload: &Workload, world: WorldKind) -> Option<&'static str> {
     first(&[
         (!workload.is_default.duration, "`duration`"),
@@ -72,14 +72,14 @@ pub(super) fn of_load(workload: &Workload, load: Load) -> Option<&'static str> {
 }
 
 pub(super) fn of_data(workload: &Workload, world: WorldKind, data: Data) -> Option<&'static str> {
-    // The user's own rules may depend on what is stored.
+    // The user's own invariants may depend on which data is stored.
     let invariants = (
         workload.oracle.invariants.iter().any(|invariant| invariant.check.is_some()),
         "`invariants`",
     );
     of_episodes(workload).or(match data {
         Data::Tiny => None,
-        // Only a baseline with writes shows that such a system keeps or delivers anything.
+        // If the system may lose data, only writes before the faults show that it keeps or delivers anything.
         Data::Empty => {
             first(&[(workload.oracle.allowed_loss.is_some(), "`may_lose` or `at_most_once`")])
         }
@@ -117,7 +117,7 @@ pub(super) fn of_values(size: u32) -> Option<String> {
     Some(format!("values {limit}, because a trial could not write longer ones and read them back"))
 }
 
-/// A sentence for each cause.
+/// For the summary: one sentence for each setting that limits the search, with the tests that it rules out.
 pub(super) fn describe(
     workload: &Workload,
     world: WorldKind,
@@ -134,7 +134,7 @@ pub(super) fn describe(
     ]) {
         return vec![format!("{cause} rules out the list of situations")];
     }
-    // Some default faults have a timing of their own, which the user did not write.
+    // Some default faults come with their own timing. Report a timing as a limit only if the user wrote it.
     let has_timing = workload.implied_faults.is_empty()
         && workload.faults.iter().any(|source| {
             source.waits() || !source.has_default_length || !source.has_default_interval

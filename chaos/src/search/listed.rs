@@ -1,4 +1,4 @@
-//! The first dimension of a situation: each fault of the workload, with its victim and its length.
+//! Expands the faults of a workload into the list that the search works through: each fault with a victim and a length.
 
 use super::allowed::{self, Allowed, exposes};
 use super::situation::Victim;
@@ -26,21 +26,21 @@ const EVERY_SEGMENT: Ppm = Ppm(1_000_000);
 
 #[derive(Clone)]
 pub(super) struct ListedFault {
-    /// Each episode samples one.
+    /// The variants of this fault. Each attempt samples one variant.
     pub forms: Vec<Fault>,
-    /// The first node of the role in whose runs it is injected, and all nodes of that role.
+    /// The node role that this fault targets, identified by its first node. `replicas` are all nodes of that role.
     pub role: NodeId,
     pub replicas: Vec<NodeId>,
     pub victim: Victim,
     pub lasts: Nanos,
     pub is_long: bool,
-    /// Whether the workload states how far apart its injections are, so that a run has only one.
+    /// Whether the workload sets the interval between injections, in which case a run injects this fault only once.
     pub is_spaced: bool,
-    /// Whether a run can have it among other faults, with a check of health after each.
+    /// Whether this fault can share a scripted run with other faults, with a health check after each.
     pub has_episodes: bool,
-    /// Such as `kill`.
+    /// The kind of fault without its victim, such as `kill`.
     pub label: &'static str,
-    /// Such as `kill of db`. The brief and the long fault share it.
+    /// The name with the victim, such as `kill of db`. The brief and the long version of a fault share it.
     pub name: String,
 }
 
@@ -49,13 +49,13 @@ impl ListedFault {
         &self.forms[0]
     }
 
-    /// Whether it is the crash of one node.
+    /// Whether this fault kills a single node or cuts its power.
     pub fn is_crash(&self) -> bool {
         !matches!(self.victim, Victim::Own | Victim::Role)
             && matches!(self.form(), Fault::Kill(_) | Fault::PowerCut(_))
     }
 
-    /// Faults of one group may share a run. The restart of another role could repair what an episode has broken.
+    /// Only faults of one group share a run, because restarting another role could repair an earlier fault's damage.
     pub fn group(&self) -> Option<NodeId> {
         (self.victim != Victim::Own || !self.form().kills()).then_some(self.role)
     }
@@ -68,14 +68,15 @@ impl ListedFault {
         matches!(self.form(), Fault::Reset(reset) if reset.share == EVERY_SEGMENT)
     }
 
-    /// Without latency, a client that reconnects at once would do so thousands of times a second.
+    /// The link delay that accompanies a reset of all connections. Without it, a client that reconnects at once would
+    /// do so thousands of times a second.
     pub fn latency(&self, workload: &Workload) -> Option<Fault> {
         let slow = SlowLink { victims: NodeSpec::One, delay: Nanos::from_millis(20) }.into();
         let is_implied = self.resets_all() && !workload.implied_faults.is_empty();
         (is_implied && exposes(workload, self.role, slow_link::KIND.name)).then_some(slow)
     }
 
-    /// Whether it is among the faults that break most systems.
+    /// Whether this fault is among those that break most systems, which are tried first.
     pub fn is_early(&self) -> bool {
         self.rank().0 <= 4
     }
@@ -106,7 +107,7 @@ fn listable(workload: &Workload) -> Vec<Allowed> {
     all
 }
 
-/// Whether runs other than those of seeds can inject each fault of the workload several times.
+/// Whether generated scripts can inject every fault of the workload, and each several times in one run.
 pub(super) fn are_all(State { workload, faults, .. }: &State) -> bool {
     listable(workload).len() == workload.faults.len()
         && limits::of_scripts(workload).is_none()
@@ -127,7 +128,7 @@ pub(super) fn nodes_by_role(workload: &Workload) -> Vec<Vec<NodeId>> {
     nodes.chunk_by(is_peer).map(<[NodeId]>::to_vec).collect()
 }
 
-/// Such as ` of db`, if the workload has roles.
+/// A suffix for names that states the node's role, such as ` of db`. Empty if the workload has no roles.
 pub(super) fn of_role(Workload { target, .. }: &Workload, node: NodeId) -> String {
     match target.server().and_then(|server| server.role_of(node)) {
         Some(role) if target.has_roles() => format!(" of {}", role.name),
@@ -135,8 +136,8 @@ pub(super) fn of_role(Workload { target, .. }: &Workload, node: NodeId) -> Strin
     }
 }
 
-/// What a leader and a follower are called. A script takes the node that acknowledged the last write for the leader, unless
-/// one reports that it leads.
+/// The words for a leader and a follower in names. If nodes do not report who leads, a script treats the node that
+/// acknowledged the last write as the leader.
 pub(super) fn victim_names(workload: &Workload) -> [&'static str; 2] {
     if scripts::reports_leaders(workload) {
         ["the leader", "a follower"]
@@ -145,13 +146,13 @@ pub(super) fn victim_names(workload: &Workload) -> [&'static str; 2] {
     }
 }
 
-/// An outage that outlasts the system's timeouts, for a fault of this usual length.
+/// A duration that outlasts the system's longest timeout, or `usual` if no timeout is known.
 pub(super) fn long_outage(workload: &Workload, usual: Nanos) -> Nanos {
     let timeout = longest_timeout(workload).unwrap_or(usual);
     (timeout * 3).min(RETRIES.max(timeout * 5 / 4))
 }
 
-/// In the order in which they are tried.
+/// All faults with their victims and lengths, in the order in which they are tried.
 pub(super) fn all(workload: &Workload, world: WorldKind) -> Vec<ListedFault> {
     let (roles, sources) = (nodes_by_role(workload), listable(workload));
     let mut list = List { workload, world, all: Vec::new() };
@@ -170,7 +171,7 @@ pub(super) fn all(workload: &Workload, world: WorldKind) -> Vec<ListedFault> {
         let is_aimed = list.all.len() > known;
         let own = allowed.forms().filter(|form| !is_aimed || has_other_victims(form, workload));
         let own: Vec<_> = own.cloned().collect();
-        // Links matter most between the first role and its dependencies.
+        // File these faults under the last role: links matter most between the first role and its dependencies.
         list.add(source, &own, &roles[roles.len() - 1], Victim::Own);
     }
     if let Some(first) = sources.first() {
@@ -182,7 +183,7 @@ pub(super) fn all(workload: &Workload, world: WorldKind) -> Vec<ListedFault> {
     list.all
 }
 
-/// The extremes that a role gets if the workload does not list its faults.
+/// Extra faults for a workload that does not list its own: a full disk, a vanishing host, and connection resets.
 fn implied(workload: &Workload, sources: &[Allowed], role: NodeId) -> Vec<Fault> {
     let victims = NodeSpec::Node(role);
     let reset = |share| Fault::from(Reset { victims, share, at: None, between: None });
@@ -196,13 +197,13 @@ fn implied(workload: &Workload, sources: &[Allowed], role: NodeId) -> Vec<Fault>
     faults.retain(|fault: &Fault| {
         workload.implied_faults.contains(&fault.kind())
             && exposes(workload, role, fault.kind())
-            // Only an episode restarts a store that has stopped writing after a disk error.
+            // A store may stop writing after a disk error, and only a script with health checks restarts it.
             && (limits::of_episodes(workload).is_none() || !matches!(fault, Fault::Disk(_)))
     });
     faults
 }
 
-/// Whether a node may lose its names in some of its kills, although the workload does not list that fault.
+/// Whether some kills of this node may also remove its host name (`vanish`), although the workload does not list that.
 pub(super) fn may_vanish(workload: &Workload, sources: &[Allowed], node: NodeId) -> bool {
     let kills =
         |allowed: &Allowed| matches!(allowed.on(NodeSpec::Node(node))[..], [Fault::Kill(_), ..]);
@@ -211,7 +212,7 @@ pub(super) fn may_vanish(workload: &Workload, sources: &[Allowed], node: NodeId)
         && sources.iter().any(kills)
 }
 
-/// Whether a form does what no fault of one node does.
+/// Whether this fault hits several nodes at once, so that no fault of a single node covers it.
 fn has_other_victims(form: &Fault, workload: &Workload) -> bool {
     if let Fault::Partition(partition) = form {
         return workload.nodes > 2
@@ -239,7 +240,7 @@ impl List<'_> {
         if self.has_leader(replicas) && source.has_default_interval {
             self.add(source, forms, replicas, Victim::Follower);
         }
-        // Nodes of one role differ: one has founded the cluster, or comes first in the configuration of its clients.
+        // Also try each node by name: one replica founded the cluster, or comes first in its clients' configuration.
         if replicas.len() > 1
             && matches!(forms, [Fault::Kill(_) | Fault::Pause(_) | Fault::Partition(_), ..])
         {
@@ -318,7 +319,7 @@ impl List<'_> {
     }
 }
 
-/// Forms with different labels are tried separately.
+/// The name of a fault variant. Variants with different names are tried separately.
 fn label(form: &Fault) -> &'static str {
     match form {
         Fault::Disk(disk) => match disk.trouble {

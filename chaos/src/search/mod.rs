@@ -1,11 +1,11 @@
 //! The search for failures: which plans a campaign runs.
 //!
-//! The [`generators`] only propose plans. The [`schedule`] divides the campaign's budget among them, and the [`ledger`] records
-//! which situations have been tried.
+//! The [`generators`] only propose plans. The [`schedule`] divides the campaign's budget among them, and the [`ledger`]
+//! records which situations (a fault with its victim, timing, load and stored data) have been tried.
 //!
-//! Results are applied ("folded") in the order of the runs, and a proposal ignores the latest ones, whose number depends only on
-//! its index. So the plans do not depend on how many runs execute at once. In real time and in the simulator, no plan depends on a
-//! result.
+//! Results are applied ("folded") in the order of the runs. The plan of run N ignores the latest results, and how many
+//! it ignores depends only on N. So the plans do not depend on how many runs execute at once. In real time and in the
+//! simulator, no plan depends on a result.
 
 mod actions;
 mod allowed;
@@ -50,7 +50,7 @@ pub const MIN_RUNS: u64 = 12;
 /// simulator executes thousands of runs, and a campaign must store each plan that no seed reproduces.
 const SIMULATED: Range<u64> = 100..1100;
 
-/// Probes (trials about the system as a whole) are repeated only while they have cost at most the runs' cost divided by this.
+/// System-wide tests, such as of throughput, are repeated only while they cost at most the runs' cost divided by this.
 const PROBE_DIVISOR: u64 = 10;
 
 /// The minimum of the shortened wait for recovery, which runs get once an earlier run has failed to recover within the full wait.
@@ -70,9 +70,9 @@ pub struct Scope {
     /// The index of this shard, from 0.
     pub shard: u64,
     pub shards: u64,
-    /// Whether the campaign (`-n auto`) ends once every listed situation has been tried.
+    /// Whether the campaign (`-n auto`) ends once it has tried all fault scenarios on its to-do list.
     pub is_auto: bool,
-    /// Whether the search covers the full list of situations: pairs of conditions, other kinds of data, and I/O points.
+    /// Whether the search also tries each fault with other loads, timings and data sizes, and at I/O points.
     pub has_list: bool,
 }
 
@@ -221,7 +221,8 @@ impl Search {
         (index > 0).then_some(plan)
     }
 
-    /// The situations that a run is to try, and the probes that it skips. `None` unless the search tracks the run's result.
+    /// The names of the fault scenarios that a run is to try, and the system-wide tests (`Probe`) that it skips because
+    /// earlier runs did them. `None` unless the search tracks the run's result.
     pub fn task(&self, slot: Slot) -> Option<(Progress, Vec<Probe>)> {
         let Running { charge, tries, skipped_probes, .. } = self.running.get(&slot.index)?;
         let entries = tries.iter().map(|id| self.state.ledger[*id].name.clone()).collect();
@@ -249,7 +250,7 @@ impl Search {
             match progress.episodes.get(place) {
                 Some(true) => ledger.set(id, Status::Tried),
                 _ if !self.observes => ledger.set(id, Status::Missed),
-                // The run ended in an earlier episode, so this situation was never attempted.
+                // The run ended before it got to this entry's fault, so the entry was never attempted.
                 None if !progress.episodes.is_empty() => ledger.set(id, Status::Pending),
                 _ => ledger.retry(id),
             }
@@ -271,7 +272,7 @@ impl Search {
         self.schedule.observe(&mut self.state, &Finished { result: &result, tries, data });
     }
 
-    /// Updates the search with the measurements of a run and its trials: probes, recovery time, size of values and pace of jobs.
+    /// Learns from a run: finished system-wide tests, recovery time, maximum value size, and the pace of a job queue.
     fn learn(&mut self, progress: &Progress) {
         self.probe_cost += progress.spent.probe_cost;
         self.slowest_recovery = self.slowest_recovery.max(progress.recovery);
@@ -290,7 +291,7 @@ impl Search {
         }
     }
 
-    /// Ends the search, and reports which situations were tried, which are left, and which were ruled out.
+    /// Ends the search, and reports which fault scenarios were tried, which are left, and which were ruled out.
     pub fn conclude(mut self) -> Vec<Diagnostic> {
         for (index, result) in std::mem::take(&mut self.results) {
             self.fold(index, result);

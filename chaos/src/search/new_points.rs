@@ -1,7 +1,7 @@
-//! The part of the search that a verification needs: faults at the I/O points that a fix has added.
+//! To verify a fix, this search injects faults at the I/O points (file changes and sends) that the fix has added.
 //!
-//! A fix for lost data writes to files in new ways, and each of those can have a crash window of its own. The
-//! counterexample knows nothing of them, and new runs reach one only by chance.
+//! A fix for lost data writes to files in new ways, and each new write can have its own crash window. The
+//! counterexample does not aim at those windows, and random runs hit them only by chance.
 
 use super::generators::points;
 use super::ledger::Status;
@@ -18,10 +18,10 @@ use crate::workload::Workload;
 use crate::world::WorldKind;
 use std::collections::BTreeSet;
 
-/// What the failing program has reached.
+/// The I/O points that the program reached before the fix.
 #[derive(Clone)]
 pub struct PointsBefore {
-    /// With only the faults that the finding needs.
+    /// The workload, restricted to the faults that are needed to reproduce the finding.
     pub workload: Workload,
     pub reached: Vec<Sighting>,
 }
@@ -29,23 +29,23 @@ pub struct PointsBefore {
 struct NewPoints {
     search: Search,
     known: BTreeSet<Key>,
-    /// Each run has its boot and its date.
+    /// The failing plan, whose boot seed and start date each new run reuses.
     counterexample: Plan,
-    /// That of the next run. From [`MIN_RUNS`] on, a search proposes only what is pending.
+    /// The index of the next run. It starts at [`MIN_RUNS`], from where a search proposes only its pending entries.
     index: u64,
 }
 
 impl KnownPoints for PointsBefore {
     fn search(&self, counterexample: &Plan) -> Option<Box<dyn PointSearch>> {
         let mut workload = self.workload.clone();
-        // An episode waits until the cluster is healthy, so the usual interval between faults does not matter.
+        // The script waits for a healthy cluster after each fault, so the workload's fault timing can be ignored.
         for source in &mut workload.faults {
             (source.has_default_interval, source.has_default_length) = (true, true);
         }
         let key = |seen: &Sighting| (role_of(&workload, seen.node), seen.feature.clone());
         let mut state =
             State::new(&workload, WorldKind::Exact, Scope { is_auto: true, ..Scope::WHOLE });
-        // No action gets a run of its own here, so the points of runs with actions count like any others.
+        // Operator actions get no runs of their own here, so treat the I/O points that they cause like any others.
         state.actions.clear();
         if !points::applies(&state) {
             return None;

@@ -1,7 +1,7 @@
 //! Shares the cost of a campaign among its generators, by weighted fair queueing.
 //!
-//! The next run goes to the generator that will have spent least for its weight when that run is over. So an expensive
-//! run waits until its generator has earned it.
+//! The next run goes to the plan generator whose cost, including that run and divided by its weight, is lowest. So an
+//! expensive run waits until the other generators have spent a comparable share.
 
 use super::generators::{Finished, PlanGenerator, Proposal};
 use super::state::State;
@@ -11,7 +11,7 @@ pub(super) struct Share {
     generator: Box<dyn PlanGenerator>,
     weight: u64,
     spent: u64,
-    /// The sum and the number of the costs that are final.
+    /// The total cost and the number of this generator's runs whose cost is known.
     known: (u64, u64),
 }
 
@@ -21,7 +21,7 @@ impl Share {
     }
 }
 
-/// What a generator has paid for a run whose cost is not known yet.
+/// The estimated cost that a generator was charged for a run, until the actual cost is known.
 #[derive(Clone, Copy)]
 pub(super) struct Charge {
     pub generator: &'static str,
@@ -29,7 +29,7 @@ pub(super) struct Charge {
     estimate: u64,
 }
 
-/// Ties go to the earlier share.
+/// The budget shares of all generators. In a tie, the earlier share gets the run.
 pub(super) struct Schedule(pub Vec<Share>);
 
 impl Schedule {
@@ -60,7 +60,7 @@ impl Schedule {
             let Some(proposal) = share.generator.propose(state, seed) else { continue };
             let (generator, now) = (share.name, share.spent / share.weight);
             share.spent += estimate;
-            // A generator without a proposal saves no credit.
+            // A generator that had nothing to propose must not save up budget, or it would monopolize later runs.
             for &(_, skipped, _) in &queue[..place] {
                 let skipped = &mut self.0[skipped];
                 skipped.spent = skipped.spent.max(now * skipped.weight);

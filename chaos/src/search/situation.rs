@@ -1,4 +1,5 @@
-//! A situation is a fault and its victim, at a moment, under a load, with some data. An episode tries one in a run.
+//! A situation is a fault scenario: a fault with its victim, timing, load and stored data. An episode is the part of a
+//! run that tries one situation, and then checks the cluster's health.
 
 use super::ledger::RUN;
 use super::listed::{ListedFault, of_role};
@@ -15,7 +16,7 @@ use chaos_node::{Nanos, NodeId, Rng};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Victim {
-    /// Any node of the role if it has no leader.
+    /// The leader, or any node of the role if the role has no leader.
     Leader,
     Follower,
     Node(NodeId),
@@ -38,12 +39,12 @@ pub(super) enum Moment {
     LateStart,
     /// All nodes restart, and all but one of the role stay away.
     LoneStart,
-    /// All nodes of a dependency, or all but one of the first role, are paused from their first start on. A kill comes while
-    /// the cluster forms.
+    /// During the first boot. A pause holds all nodes of a dependency, or all but one node of the first role, from
+    /// their start on. A kill comes while the cluster forms.
     FirstBoot,
 }
 
-/// In the order in which they are tried.
+/// The client load during a fault. The variants are in the order in which they are tried.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Load {
     #[default]
@@ -53,14 +54,14 @@ pub(super) enum Load {
     Saturated,
 }
 
-/// What is stored before the fault. The cheapest comes first.
+/// The data that the system holds before the fault. The variant that is cheapest to set up comes first.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Data {
     #[default]
     Tiny,
     Empty,
     Long,
-    /// No request has come for this time.
+    /// The system has been idle for this time.
     Aged(Nanos),
     Writes(u64),
     /// Long values of this total size.
@@ -79,16 +80,16 @@ pub(super) struct Situation {
 #[derive(Clone, PartialEq, Eq)]
 pub(super) struct Watch {
     pub point: IoPoint,
-    /// The node that reaches it, unless that is the victim.
+    /// The node that must reach the I/O point, if that node is not the victim of the fault.
     pub peer: Option<Victim>,
 }
 
-/// The action that leads to the point of an episode.
+/// The operator action, such as an upgrade, that makes a node reach the I/O point at which a fault is injected.
 #[derive(Clone, Copy)]
 pub(super) struct Cause {
     /// An index into [`State::actions`].
     pub action: usize,
-    /// Whether the node of the action reaches the point, and not another one.
+    /// Whether the I/O point is awaited at the node that the action targets, rather than at another node.
     pub is_local: bool,
 }
 
@@ -96,18 +97,18 @@ pub(super) struct Episode {
     pub name: String,
     pub situation: Situation,
     pub fault: Fault,
-    /// A fault of the same victim that lasts as long.
+    /// A second fault that is injected into the same victim for the same time.
     pub companion: Option<Fault>,
     pub victim: Victim,
     pub lasts: Nanos,
-    /// The point for which the fault waits from its moment on.
+    /// The I/O point (a file change or a send) that triggers the fault, if any.
     pub watch: Option<Watch>,
     pub cause: Option<Cause>,
-    /// The crash that shows what the fault has kept from being saved.
+    /// A crash to inject afterwards, which reveals writes that the victim failed to persist during the fault.
     pub crash: Option<Fault>,
-    /// Whether the fault has already caused a violation, which must not keep the run from that crash.
+    /// Whether this fault has caused a violation before. If so, the health check before `crash` is skipped.
     pub is_suspect: bool,
-    /// Whether the victim is afterwards part of the only majority.
+    /// Whether other nodes are taken down afterwards, so that the only quorum includes the recovered victim.
     pub needs_victim: bool,
 }
 
@@ -122,7 +123,7 @@ impl Situation {
         Situation { fault, moment: Moment::Any, load: Load::Usual, data: Data::Tiny }
     }
 
-    /// What all episodes of a run share.
+    /// The data and the load. Situations can share a run only if these are equal.
     pub fn setting(self) -> (Data, Load) {
         (self.data, self.load)
     }
@@ -131,7 +132,7 @@ impl Situation {
         !state.faults[self.fault].has_episodes || self.moment >= Moment::LateStart
     }
 
-    /// The part of a [`RUN`] that it takes. In real time, waiting is what takes time.
+    /// The part of a [`RUN`] that this situation takes. A long fault takes more in real time, where waits are real.
     pub fn size(self, state: &State) -> u64 {
         match (state.faults[self.fault].is_long, state.world.is_deterministic()) {
             _ if self.has_timetable(state) || !matches!(self.data, Data::Tiny | Data::Long) => RUN,
@@ -183,7 +184,7 @@ impl Situation {
         let staged =
             |reset: &Reset, at, share| Reset { at: Some(at), share, ..reset.clone() }.into();
         let (fault, companion) = match (&form, self.moment) {
-            // The plain form makes peers open new connections.
+            // The accompanying plain reset makes peers reconnect, so that there are handshakes to interrupt.
             (Fault::Reset(reset), Moment::Handshake) => {
                 (staged(reset, ResetStage::Handshake, Ppm(500_000)), Some(form))
             }
@@ -216,13 +217,13 @@ impl Situation {
     }
 }
 
-/// Clients mostly retry at whole seconds. An outage that ends shortly after one leaves them disconnected from a service
-/// that works again. One that ends on it lets them reconnect at once.
+/// Adds 100 to 600 ms to an outage. Clients mostly retry at whole seconds, so an outage that ends just after a retry
+/// leaves them disconnected from a service that works again.
 pub(super) fn offbeat(time: Nanos, seed: u64) -> Nanos {
     time + Rng::stream(seed, "offbeat").time(Nanos::from_millis(100)..=Nanos::from_millis(600))
 }
 
-/// The run of these episodes. None if the seed has chosen operations without a write.
+/// The plan of a run that tries these fault scenarios. `None` if the operations sampled from `seed` include no write.
 pub(super) fn plan(state: &State, episodes: &[Episode], seed: u64) -> Option<Plan> {
     match episodes {
         [episode] if episode.watch.is_none() && episode.situation.has_timetable(state) => {
@@ -232,7 +233,7 @@ pub(super) fn plan(state: &State, episodes: &[Episode], seed: u64) -> Option<Pla
     }
 }
 
-/// The plan of the seed with only the fault of one episode, at a fixed time.
+/// The plan sampled from `seed`, with its faults replaced by the fault of `episode` at a fixed time.
 fn timetable(state: &State, episode: &Episode, seed: u64) -> Plan {
     let (mut workload, mut rng) = (draw::choose(&state.workload, seed), Rng::stream(seed, "sweep"));
     let listed = &state.faults[episode.situation.fault];
@@ -246,7 +247,7 @@ fn timetable(state: &State, episode: &Episode, seed: u64) -> Plan {
     {
         faults.push((restart.form().clone(), restart.lasts));
     }
-    // Whatever their rate, clients slow down in an outage of minutes.
+    // Let clients slow down during an outage of minutes, even if the workload states a request rate.
     workload.is_default.rate |= episode.lasts > listed.lasts * 2 + Nanos::from_secs(1);
     let quarter = workload.duration.saturating_sub(workload.calm) / 4;
     let (at, when) = match moment {
@@ -269,7 +270,7 @@ fn timetable(state: &State, episode: &Episode, seed: u64) -> Plan {
     draw::with_faults(&workload, seed, faults.into_iter().map(planned).collect())
 }
 
-/// A timetable can name the leader of a whole cluster, but neither that of a role nor a follower.
+/// Resolves a victim for a fixed schedule, which can name the cluster's leader, but no role's leader and no follower.
 fn aim(
     mut fault: Fault,
     listed: &ListedFault,

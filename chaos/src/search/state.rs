@@ -1,4 +1,4 @@
-//! What all generators of a workload know.
+//! The state that all plan generators of a workload share.
 
 use super::actions::{self, Action};
 use super::ledger::{Ledger, RUN};
@@ -11,25 +11,25 @@ use crate::world::WorldKind;
 use chaos_node::{NodeId, Rng};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Bounds the memory for a program whose file names are all different.
+/// The most I/O points and assertions to remember. It bounds the memory for a program whose file names all differ.
 const MAX_FEATURES: usize = 5000;
 
-/// A feature, with the first node of the role that has reached it.
+/// An I/O point or assertion, with the node role that reached it. A role is identified by its first node.
 pub(super) type Key = (NodeId, Feature);
 
 pub(super) struct State {
-    /// Its default rate is lowered when a run has built up a backlog.
+    /// The workload. The search lowers its default request rate if the first run builds up a backlog.
     pub workload: Workload,
     pub world: WorldKind,
     pub scope: Scope,
     pub ledger: Ledger,
     pub faults: Vec<ListedFault>,
-    /// The indexes of those that have caused a violation by themselves.
+    /// The indexes into `faults` of the faults that have caused a violation by themselves.
     pub blamed: BTreeSet<usize>,
     pub actions: Vec<Action>,
-    /// The largest that the program accepts, once that is measured.
+    /// The largest value size that the program accepts, once it has been measured.
     pub value_size: Option<u32>,
-    /// With the highest count of each in one run.
+    /// The I/O points and assertions reached so far, each with its highest count in any one run.
     pub reached: BTreeMap<Key, u64>,
     dealt: u64,
 }
@@ -54,7 +54,7 @@ impl State {
         }
     }
 
-    /// Returns whether generators may use this sighting.
+    /// Records that a run reached an I/O point or assertion. Returns whether generators may aim faults at it.
     pub fn reach(&mut self, Sighting { node, feature, count, .. }: &Sighting) -> bool {
         if self.reached.len() >= MAX_FEATURES || !(1..=self.workload.nodes).contains(&node.0) {
             return false;
@@ -64,15 +64,15 @@ impl State {
         true
     }
 
-    /// Deals out what all shards know of. Returns whether this one gets the next item.
+    /// Assigns work items to the shards round-robin. Returns whether this shard gets the next item.
     pub fn deal(&mut self) -> bool {
         self.dealt += 1;
         (self.dealt - 1) % self.scope.shards == self.scope.shard
     }
 
-    /// Lists the runs that `-n auto` needs of a generator that has no end.
+    /// Adds `count` runs to the to-do list of `-n auto`, for a generator that could propose runs forever.
     pub fn add_runs(&mut self, generator: &'static str, count: u64) {
-        // Its other generators begin only after `-n auto` has ended.
+        // In the simulator, the search starts writing plans only after `-n auto` has ended.
         if self.world == WorldKind::Sim {
             return;
         }
@@ -87,7 +87,7 @@ impl State {
         self.faults.iter().any(|fault| fault.role == role && fault.is_crash())
     }
 
-    /// Whether a known violation will probably recur under this fault, and hide what follows.
+    /// Whether this fault will probably trigger a known violation again, which would hide later faults of the run.
     pub fn is_suspect(&self, fault: &ListedFault) -> bool {
         self.blamed.iter().map(|index| &self.faults[*index]).any(|blamed| {
             (blamed.label, blamed.role) == (fault.label, fault.role)
@@ -95,7 +95,7 @@ impl State {
         })
     }
 
-    /// The workload for a run that samples its faults. It mostly lacks those that fail by themselves, however brief.
+    /// The workload for a run with sampled faults. For most seeds it omits faults known to fail even when brief.
     pub fn unexplained(&self, seed: u64) -> Workload {
         let blamed = self.blamed.iter().map(|index| &self.faults[*index]);
         let kinds =
@@ -109,7 +109,7 @@ impl State {
     }
 }
 
-/// One run in three keeps the faults of known findings, because other bugs may need them too.
+/// Whether this run omits the faults of known findings. One run in three keeps them, because other bugs may need them.
 pub(super) fn avoids_findings(seed: u64) -> bool {
     Rng::stream(seed, "known findings").below(3) > 0
 }

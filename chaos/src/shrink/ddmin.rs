@@ -9,13 +9,13 @@
 
 use std::ops::Range;
 
-/// Tries candidates. Gets their number and the part of the list that each of them removes, and returns the
-/// first that still fails.
+/// Tries candidate lists. It gets the number of candidates, and a function from a candidate's index to the range that
+/// the candidate removes. It returns the index of the first candidate that still fails.
 pub type Trial<'a> =
     dyn FnMut(usize, &(dyn Fn(usize) -> Range<usize> + Sync)) -> Option<usize> + 'a;
 
-/// Removes everything possible from a list of length `len`, without cutting it into more than `most` pieces.
-/// Parts refer to the list as it is after all removals so far.
+/// Removes as much as possible from a list of length `len`, cutting it into at most `most` pieces. The ranges that
+/// `first` receives refer to the list as it is after all removals so far.
 pub fn ddmin(mut len: usize, most: usize, first: &mut Trial<'_>) {
     if len == 0 || first(1, &|_| 0..len).is_some() {
         return;

@@ -1,4 +1,4 @@
-//! When work has to stop.
+//! The limits on shrinking: time, the number of executions, and interruption.
 
 use crate::interrupt::Interrupt;
 use crate::world::{World, WorldKind};
@@ -6,16 +6,16 @@ use std::time::{Duration, Instant};
 
 const TRIALS: usize = 300;
 
-/// The end of the time or of the trials, or an interrupt, whichever comes first.
+/// Stops shrinking when its time or its executions are used up, or at an interrupt, whichever comes first.
 #[derive(Clone, Debug)]
 pub struct Deadline {
-    /// An overflowing deadline means no deadline.
+    /// `None` means no time limit, which is what a limit too large for an `Instant` becomes.
     end: Option<Instant>,
-    /// An earlier end for a case that is small enough to read.
+    /// An earlier deadline that applies once the failing plan is small enough for a person to read.
     enough: Option<Instant>,
-    /// Exact runs count trials instead of time, so that a counterexample is the same under any load.
+    /// The most executions. Deterministic mode limits these, not time, so the host's load cannot change the result.
     pub(super) trials: usize,
-    /// Whether a readable case stays as it is. Making it minimal would remove its slack, so that it fails more rarely.
+    /// Whether to stop at a readable plan. A minimal plan loses its spare operations and waits, and fails more rarely.
     pub(super) keeps_slack: bool,
     interrupt: Interrupt,
 }
@@ -31,7 +31,7 @@ impl Deadline {
         }
     }
 
-    /// How long a campaign shrinks a failure: briefly, but on while no person could read the case.
+    /// A campaign's limit for shrinking one failure. It is short, but extended while the plan is too large to read.
     pub fn for_shrinking(world: &dyn World, interrupt: &Interrupt) -> Deadline {
         let (enough, most) = match world.kind() {
             WorldKind::Sim => (3, 20),
@@ -42,33 +42,33 @@ impl Deadline {
                     ..Deadline::after(Duration::MAX, interrupt)
                 };
             }
-            // More time would go to luck.
+            // In real time, whether a candidate fails is partly chance, so more time gains little.
             WorldKind::Processes => (30, 30),
         };
         let enough = Instant::now().checked_add(Duration::from_secs(enough));
         Deadline { enough, ..Deadline::after(Duration::from_secs(most), interrupt) }
     }
 
-    /// Also removes the slack of a readable case.
+    /// Keeps shrinking a plan that is already readable, until it is minimal.
     #[must_use]
     pub fn minimizing(self) -> Deadline {
         Deadline { keeps_slack: false, ..self }
     }
 
-    /// Also ends after this time.
+    /// Adds a time limit, counted from now.
     #[must_use]
     pub fn within(self, limit: Option<Duration>) -> Deadline {
         let end = limit.and_then(|limit| Instant::now().checked_add(limit));
         Deadline { end: self.end.into_iter().chain(end).min(), ..self }
     }
 
-    /// Also ends as soon as the case is small enough to read.
+    /// Stops shrinking as soon as the failing plan is small enough to read.
     #[must_use]
     pub fn or_readable(self) -> Deadline {
         Deadline { enough: Some(Instant::now()), ..self }
     }
 
-    /// Whether the time for a small case is over.
+    /// Whether the earlier deadline, which applies to plans that are small enough to read, has passed.
     pub(super) fn is_enough(&self) -> bool {
         self.enough.is_some_and(|enough| Instant::now() >= enough)
     }

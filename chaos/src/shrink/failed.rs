@@ -6,7 +6,6 @@ use chaos_node::behaviour::Api;
 use chaos_node::{Nanos, NodeId};
 use chaos_property::{Evidence, Execution, Operation, Timeline};
 
-/// An execution that shows the violation.
 #[derive(Clone)]
 pub(super) struct Failed {
     pub(super) execution: Recorded,
@@ -14,7 +13,7 @@ pub(super) struct Failed {
 }
 
 impl Failed {
-    /// When the violation was visible, in the plan's time.
+    /// The time at which the violation became visible, counted from when the cluster was ready.
     pub(super) fn seen(&self, plan: &Plan) -> Nanos {
         let ready = self.execution.phases.ready.unwrap_or_default();
         self.evidence.time.map_or(plan.schedule.duration, |time| {
@@ -23,14 +22,14 @@ impl Failed {
     }
 }
 
-/// An operation of the plan that began.
+/// A planned operation that a client invoked in the execution.
 pub(super) struct Happened<'a> {
     pub(super) operation: Operation<'a>,
-    /// With the time at which it began, and the node that was asked last.
+    /// The operation as planned, but with its actual invocation time and the node that the client tried last.
     pub(super) planned: PlannedOperation,
 }
 
-/// The operations of the plan that began, in that order.
+/// The planned operations that clients invoked, in the order of their invocation.
 pub(super) fn happened<'a>(
     plan: &Plan,
     execution: &Execution,
@@ -41,7 +40,7 @@ pub(super) fn happened<'a>(
     let ready = execution.phases.ready.unwrap_or_default();
     let find = |operation: &Operation<'a>| {
         let call = operation.call;
-        // Follow-up operations are in no plan.
+        // Skip follow-up operations, such as the release of a lock, which are in no plan.
         let fits = |next: &&PlannedOperation| Api::is_recorded_as(&next.op.f, &call.f);
         let planned = clients.get_mut(call.process as usize)?.next_if(fits)?;
         let node =

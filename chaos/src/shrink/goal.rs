@@ -20,8 +20,8 @@ pub struct Goal {
     pub log: Option<String>,
     /// Whether the failure may depend on a disk state that POSIX allows but ext4 never produces.
     posix_only: bool,
-    /// The source lines in which a test has failed, because the signature has only its name. The rest of the message may be
-    /// random: to demand it would make any variation of the machine seem to be the cause.
+    /// The source lines at which a test failed; the signature has only the test's name. The rest of the message may be
+    /// random, so demanding it would make every change to the virtual machine seem to remove the failure.
     lines: BTreeSet<String>,
     /// Related symptoms that a script derived from the run may show instead, such as a lost write for a stale read.
     siblings: Vec<Signature>,
@@ -54,7 +54,7 @@ impl Goal {
         self.signatures(&case.plan).find_map(|signature| Some((signature, case.find(signature)?)))
     }
 
-    /// If the goal is an unclassified anomaly, the failure of this execution that proves which anomaly it is.
+    /// If the goal is "stale read or lost write", the failure of this execution that shows which of the two it is.
     pub(super) fn proof(
         &self,
         plan: &Plan,
@@ -88,7 +88,7 @@ impl Goal {
         trials: Trials<'_>,
     ) -> (Goal, Failed) {
         let mut goal = self.clone();
-        // Outside the simulator trials are too slow to insist on the same flaw of a history, so any linearizability violation counts.
+        // Outside the simulator, runs are too slow to insist on the same anomaly: any nonlinearizable history counts.
         if !trials.world.kind().is_quick() {
             goal.signature = goal.signature.for_other_operations();
         }

@@ -49,7 +49,7 @@ pub struct Shrunk {
     /// How often the plan failed when it was replayed in real time.
     pub replays: Option<Rate>,
     pub passes: PassLog,
-    /// If the original history could not classify its anomaly (stale read or lost write), the first smaller case's failure that did.
+    /// If the original history could not tell a stale read from a lost write, the first later failure that did.
     pub proof: Option<Failure>,
     /// Whether the plan is minimal: no pass could remove anything more.
     pub minimal: bool,

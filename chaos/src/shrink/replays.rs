@@ -14,10 +14,10 @@ use std::sync::{Mutex, PoisonError};
 /// How often a plan is executed to measure how often it fails.
 const REPLAYS: usize = 10;
 
-/// The most seeds to try for a failure that another world has shown.
+/// The most seeds to try when reproducing a failure that another mode, such as real time, has shown.
 const MOST_SEEDS: usize = 100_000;
 
-/// How many of those share a boot. The failure may need another first leader, and the search is short.
+/// How many seeds share one boot of the cluster. Boots must vary, because the failure may need another first leader.
 const SEEDS_OF_BOOT: usize = 8;
 
 /// The plan with another seed, so that it shows a violation of this kind. None if no seed does in time.
@@ -30,7 +30,7 @@ pub fn another_seed(
 ) -> Option<Plan> {
     let stop = || deadline.is_over();
     let mut plan = changeable(world.complete(plan.clone()));
-    // Another seed has other events.
+    // The listed scheduler events, such as preemptions, belong to the old seed, so drop the list.
     plan.exact.machine.iter_mut().for_each(|machine| machine.events = None);
     let reseeded = |index: usize| {
         let seed = reseeded(plan.id.seed, 0, index - index % SEEDS_OF_BOOT);
@@ -57,7 +57,7 @@ pub fn measure(
     replays(plan, goal, Trials { world, targets, stop: &|| deadline.is_over() }, REPLAYS).0
 }
 
-/// A rough rate, because time is short, and an execution that fails.
+/// Returns a rough failure rate from a few executions, and one failing execution if there was any.
 pub(super) fn first_failures(
     plan: &Plan,
     goal: &Goal,
@@ -94,7 +94,7 @@ fn replays(
     (replays, failing.into_inner().unwrap_or_else(PoisonError::into_inner))
 }
 
-/// How many tries a plan needs to fail at least once with a probability of 90 %.
+/// How many executions a plan with this failure rate needs to fail at least once with a probability of 90 %.
 pub(super) fn repeats(replays: Rate) -> usize {
     let (of, passes) = (replays.of, replays.of - replays.failed);
     let surely = |tries: &u32| 10 * passes.pow(*tries) <= of.pow(*tries);

@@ -30,7 +30,7 @@ pub(super) struct Oracle<'a> {
     pub judge: &'a (dyn Fn(&Plan, &Recorded, &Stop<'_>) -> Option<Evidence> + Sync),
     /// How many times each candidate is executed. Only real time needs more than one execution.
     pub repeats: usize,
-    /// How long a trial waits for a cluster that does not recover.
+    /// How long the execution of a candidate waits for a cluster that does not recover.
     pub overtime: Nanos,
 }
 
@@ -91,7 +91,7 @@ pub(super) struct Shrinker<'a> {
     /// The number of trials at which the present pass ends.
     limit: usize,
     log: PassLog,
-    /// The number of calls of [`Shrinker::consider`] so far. Each call derives different seeds from it.
+    /// The number of calls of [`Shrinker::consider`] so far. Each call derives its seeds from this number.
     turn: u64,
 }
 
@@ -346,8 +346,8 @@ fn rank(plan: &Plan) -> impl Ord + Sync + use<> {
     (plan.kind(), steps, faults, operations, duration)
 }
 
-/// The plan in another schedule. Its numbers count down from the maximum, because a later measurement of the failure rate counts up
-/// from 0, and would be biased by schedules that shrinking has selected for.
+/// The plan in another schedule. Schedule numbers count down from the maximum, because the later measurement of the
+/// failure rate counts up from 0, and would be biased by schedules that shrinking has selected for.
 fn other_boot(plan: &Plan, number: usize) -> Plan {
     neighbour(plan, u64::MAX - number as u64)
 }

@@ -1,4 +1,4 @@
-//! Tries a list of plans until one shows something. Shrinking and the search for mutants are built on it.
+//! Executes a list of plans until one has a wanted result, such as a violation. Shrinking and mutant tests use this.
 
 use crate::facts::Recorded;
 use crate::plan::Plan;
@@ -7,7 +7,7 @@ use crate::world::{Batch, World};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, PoisonError};
 
-/// A world to try plans in, and a closure that ends the work.
+/// A backend that executes plans, and a closure that says when to stop.
 #[derive(Clone, Copy)]
 pub struct Trials<'a> {
     pub world: &'a dyn World,
@@ -15,15 +15,15 @@ pub struct Trials<'a> {
     pub stop: &'a (dyn Fn() -> bool + Sync),
 }
 
-/// The first execution in which something was found.
+/// The first execution for which the judging function returned a result (`what`).
 pub struct Found<T> {
-    /// The number of its plan.
+    /// The index of the executed plan in the list of plans.
     pub index: usize,
     pub execution: Recorded,
     pub what: T,
 }
 
-/// What is looked for in an execution of a plan.
+/// A function that looks for something, such as a violation, in an execution of a plan.
 type Judge<'a, T> = dyn Fn(&Plan, &Recorded) -> Option<T> + Sync + 'a;
 
 impl Trials<'_> {
@@ -38,7 +38,7 @@ impl Trials<'_> {
         self.first_of_some(count, &|index| Some(plan(index)), judge)
     }
 
-    /// The same, but skips the numbers without a plan.
+    /// Like `first`, but skips the indexes for which `plan` returns `None`.
     pub(crate) fn first_of_some<T: Send>(
         &self,
         count: usize,
@@ -57,7 +57,7 @@ struct FirstOf<'a, T> {
     plan: &'a (dyn Fn(usize) -> Option<Plan> + Sync),
     judge: &'a Judge<'a, T>,
     next: AtomicUsize,
-    /// Plans from here on are no longer of interest.
+    /// Plans from this index on are cancelled, because the list ends or an earlier plan had a result.
     end: AtomicUsize,
     found: Mutex<Option<Found<T>>>,
 }
@@ -69,7 +69,7 @@ impl<T: Send> Batch for FirstOf<'_, T> {
             if self.is_cancelled(index) {
                 return None;
             }
-            // A target may refuse a smaller cluster.
+            // Skip invalid candidates: for example, a target may refuse a smaller cluster.
             if let Some(plan) =
                 (self.plan)(index).filter(|it| it.check(self.trials.targets).is_ok())
             {
@@ -79,7 +79,7 @@ impl<T: Send> Batch for FirstOf<'_, T> {
     }
 
     fn shares_boot(&self, _: usize, plan: &Plan) -> bool {
-        // Its candidates take turns on a few boots.
+        // Candidate scripts are all executed with the same few boot seeds, so a snapshot of each boot pays off.
         plan.is_derived_script()
     }
 

@@ -1,9 +1,9 @@
-//! Amounts that grow: the number of writes, their bytes, and the length of outages and of idleness.
+//! Runs that scale up one quantity (*amount*): the number or bytes of writes, or the length of an outage or idle time.
 //!
-//! Systems compact, give up and expire at thresholds that chaos cannot know. So each amount is multiplied from run to run,
-//! and the cheapest next step goes first. All earlier steps together cost a third of the last.
+//! Systems compact, give up and expire at thresholds that chaos cannot know. So each amount is multiplied by 4 from one
+//! run (a *step*) to the next, and the cheapest step goes first. All earlier steps together cost a third of the last.
 //!
-//! The first outages of a role share a run, like its other single conditions.
+//! The shortest outages of one node role share a run.
 
 use super::{Finished, PlanGenerator, Proposal};
 use crate::client::padding;
@@ -22,14 +22,14 @@ use std::collections::BTreeSet;
 
 const NAME: &str = "amounts";
 pub(super) const FIRST_WRITES: u64 = 800;
-/// The number of first outages that fit into a run.
+/// The number of outages of the shortest length that share one run.
 const SHARED: u64 = 4;
 const FIRST_TIME: Nanos = LEASES;
 /// Stores flush, rotate and checkpoint after 64 to 100 MB, which this exceeds.
 const FIRST_MEGABYTES: u64 = 128;
-/// A step of bytes is left out if the program's values are so short that it needs more writes.
+/// A run that stores many megabytes is skipped if, with the program's value size, it needs more writes than this.
 const MAX_WRITES: u64 = 51_200;
-/// A step that would cost more is left out, because it could exceed the CPU limit of a run.
+/// A larger run is skipped if its estimated cost exceeds this, because it could hit the CPU limit of a run.
 const MAX_COST: u64 = 10_000_000;
 
 #[derive(Clone, Copy)]
@@ -37,14 +37,14 @@ enum Amount {
     Writes,
     Bytes,
     Idleness,
-    /// The time of `may_lose` between two crashes, which are the fault with this index.
+    /// Two crashes, as far apart as the time in `may_lose`. Holds the index of the crash fault, and that time.
     Window(usize, Nanos),
-    /// Of the fault with this index, with its first length.
+    /// The length of an outage. Holds the index of the fault, and the length to start with.
     Outage(usize, Nanos),
 }
 
 impl Amount {
-    /// The role whose other outages may share a run with its first step. Replicas need the whole run to catch up.
+    /// The node role whose shortest outages may share a run with this one. Replicas need a whole run to catch up.
     fn shared_role(self, state: &State) -> Option<NodeId> {
         let Amount::Outage(index, FIRST_TIME) = self else { return None };
         let (fault, workload) = (&state.faults[index], &state.workload);
@@ -57,7 +57,7 @@ impl Amount {
 struct Ladder {
     amount: Amount,
     steps: Vec<EntryId>,
-    /// The last step that has ended, with its cost.
+    /// The index and the cost of the last step that has finished.
     measured: Option<(usize, u64)>,
 }
 
@@ -65,7 +65,7 @@ struct Amounts(Vec<Ladder>);
 
 pub(super) fn open(state: &mut State, weight: u64) -> Option<Share> {
     let State { workload, world, faults, .. } = &*state;
-    // Each has the number of steps that `-n auto` takes, and of all its steps.
+    // Each entry is a quantity to scale up, the number of sizes that `-n auto` tries, and the maximum number of sizes.
     let mut amounts = Vec::new();
     amounts.extend(allows(state, Data::Writes(0)).then_some((Amount::Writes, 3, 5)));
     amounts.extend(allows(state, Data::Aged(FIRST_TIME)).then_some((Amount::Idleness, 2, 4)));
@@ -79,15 +79,15 @@ pub(super) fn open(state: &mut State, weight: u64) -> Option<Share> {
         }
         let is_kill = matches!(fault.form(), Fault::Kill(_));
         let is_silent = fault.form().silences() && !fault.form().kills();
-        // No peer waits for a single node, so it has no long kill. But it may itself discard what is old when it restarts.
+        // Brief kills count too: a lone node has no peer to time out, but may discard old data when it restarts.
         if (is_kill || (fault.is_long && (is_silent || fault.resets_all())))
             && limits::of_minutes(workload, *world).is_none()
             && seen.insert((fault.label, fault.role))
         {
             amounts.push(match fault.lasts >= FIRST_TIME {
-                // The sweep has the first step.
+                // The basic list of faults already has an outage of `FIRST_TIME`, so start with the next length.
                 true if !is_kill => (Amount::Outage(index, FIRST_TIME * FACTOR), 1, 3),
-                // The third step outlasts two rounds of five-minute retries.
+                // The third length, 640 s, outlasts two rounds of five-minute retries.
                 _ => (Amount::Outage(index, FIRST_TIME), if is_kill { 3 } else { 2 }, 4),
             });
         }
@@ -103,7 +103,7 @@ pub(super) fn open(state: &mut State, weight: u64) -> Option<Share> {
 }
 
 impl Amounts {
-    /// `-n auto` takes the `needed` steps of an amount, and a longer campaign up to `most`.
+    /// Lists the runs that scale up one quantity: `needed` sizes for `-n auto`, and up to `most` in a longer campaign.
     fn add(&mut self, state: &mut State, amount: Amount, needed: usize, most: usize) {
         if !(state.scope.has_list && state.deal()) {
             return;
@@ -121,8 +121,8 @@ impl Amounts {
         self.0.push(Ladder { amount, steps: steps.collect(), measured: None });
     }
 
-    /// Bytes can be listed only when the size of the program's values is known: at the start if the workload states
-    /// `max_value_size`, and otherwise after the first run.
+    /// Lists the runs that store many megabytes. That needs the program's maximum value size, which is known at the
+    /// start if the workload states `max_value_size`, and otherwise after the first run.
     fn add_bytes(&mut self, state: &mut State, value_size: u32) {
         let fits = |step: &u32| {
             let megabytes = FIRST_MEGABYTES * FACTOR.pow(*step);
@@ -131,7 +131,7 @@ impl Amounts {
         let steps = (0..2).take_while(fits).count();
         if steps > 0 && allows(state, Data::Writes(0)) {
             self.add(state, Amount::Bytes, 1, steps);
-            // It reveals I/O points, so it precedes the amounts of time.
+            // Storing many bytes reveals new I/O points, so it goes before long outages and idle times.
             self.0.sort_by_key(|ladder| {
                 matches!(ladder.amount, Amount::Idleness | Amount::Outage(..))
             });
@@ -144,7 +144,7 @@ fn allows(state: &State, data: Data) -> bool {
         && !closing_faults(state).is_empty()
 }
 
-/// The faults that show what became of the data: an outage of a follower, one of the leader, and a restart of all.
+/// The faults that test whether stored data survives: a follower's outage, the leader's, and a restart of all nodes.
 fn closing_faults(state: &State) -> Vec<usize> {
     let first = |holds: &dyn Fn(&ListedFault) -> bool| {
         let suitable = state.faults.iter().enumerate().filter(|(_, fault)| {
@@ -185,14 +185,14 @@ fn episodes(state: &State, amount: Amount, step: usize, seed: u64) -> Vec<situat
 }
 
 impl Amounts {
-    /// The cheapest step that is pending, with its cost.
+    /// The next run that scales up a quantity: its estimated cost, the quantity's list of sizes, and the index in it.
     fn next(&self, state: &State, mean: u64) -> Option<(u64, &Ladder, usize)> {
         let steps = self.0.iter().filter_map(|ladder| {
             let step = ladder.steps.iter().position(|id| state.ledger.is_pending(*id))?;
             let (known, cost) = ladder.measured.unwrap_or((0, mean));
             Some((cost * FACTOR.pow(step.saturating_sub(known) as u32), ladder, step))
         });
-        // Each first step precedes any second, and a step whose cost is only guessed comes last.
+        // Try the smallest size of every quantity first. Then go by cost, with unmeasured costs last.
         steps.min_by_key(|(cost, ladder, step)| match ladder.measured {
             _ if *step == 0 => 0,
             Some(_) => *cost,
@@ -235,13 +235,13 @@ impl PlanGenerator for Amounts {
                 continue;
             };
             let entry = &state.ledger[ladder.steps[step]];
-            // Another outage of the run may have kept it from a verdict.
+            // Another outage in the same run may have ended the run before this outage was tested.
             if run.tries.len() > 1 && entry.status == Status::Pending {
                 continue;
             }
             let cost = progress.spent.cost / run.tries.len() as u64;
             ladder.measured = Some((step, cost));
-            // More of the same would only repeat the failure.
+            // If this size caused a failure, skip the larger sizes, which would only repeat it.
             let is_blamed = progress.failed_in.as_ref().is_none_or(|name| *name == entry.name);
             let has_failed = (progress.is_violated && is_blamed) || progress.episodes.is_empty();
             for (ahead, id) in (0..).zip(&ladder.steps[step..]) {

@@ -1,9 +1,9 @@
-//! Children: a run repeats an earlier one up to something rare, and has one more fault exactly there.
+//! A child run replays an earlier run (its parent) up to a rare I/O point or assertion, and adds a fault there.
 //!
-//! They serve where no script can wait for an I/O point, and at assertions. `-n auto` has a child for each such feature of a
-//! run without a parent. A child can be a parent, which puts a fault inside the recovery from another.
+//! Children are used at assertions, and at I/O points for which no script can wait. `-n auto` runs one child for each
+//! that a parentless run reached. A child can be a parent too, which puts a fault inside the recovery from another.
 //!
-//! The times of a child drift once it has read its new fault. So the fault names the occurrence of its point.
+//! A child's timing drifts once it has read its new fault, so the fault waits for the n-th occurrence of its point.
 
 use super::points::{self, MAX_CLASSES};
 use super::{Proposal, ending};
@@ -23,23 +23,23 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 const NAME: &str = "child";
-/// The most faults at points in one plan.
+/// The maximum number of faults at I/O points in one plan.
 const DEEPEST: usize = 4;
-/// The runs that are kept for each feature.
+/// How many runs are kept, for each I/O point or assertion, to be replayed with a fault there.
 const PARENTS: usize = 6;
-/// How much the times of a child may differ from those of its parent.
+/// How far the timing of a replay with an added fault may drift from the original run.
 const DRIFT: Nanos = Nanos::from_millis(50);
-/// One child in so many has the ending that reveals damage.
+/// One in this many child runs ends with reads at every node and a restart, to reveal damage.
 const ENDINGS: u64 = 4;
 
 pub(super) struct Children {
     allowed: Vec<Allowed>,
-    /// By feature, the runs that have reached it, the newest last.
+    /// For each I/O point or assertion, the runs that have reached it, the newest last.
     parents: BTreeMap<Key, Vec<(Arc<Plan>, Sighting)>>,
     choices: Vec<Choice>,
 }
 
-/// A fault that matters at a feature.
+/// A fault that is worth injecting at one I/O point or assertion.
 struct Choice {
     key: Key,
     /// An index into [`Children::allowed`].
@@ -49,7 +49,7 @@ struct Choice {
 }
 
 impl Children {
-    /// None if no run can be repeated exactly, or the workload lets the search aim no fault.
+    /// `None` outside deterministic mode, or if the workload allows the search no fault.
     pub(super) fn new(state: &State) -> Option<Children> {
         let (allowed, (parents, choices)) = (allowed::all(&state.workload), Default::default());
         (state.world == WorldKind::Exact && !allowed.is_empty()).then_some(Children {
@@ -67,7 +67,7 @@ impl Children {
         let plan = &result.plan;
         let depth =
             plan.faults().iter().filter(|it| matches!(it.when, Moment::Point { .. })).count();
-        // After a backlog, a child would not have the load of its parent.
+        // After a backlog the search lowers the request rate, so a replay would not have the load of this run.
         let is_unsuitable = result.progress.backlog_pace.is_some() || plan.has_startup_faults();
         if depth >= DEEPEST || is_unsuitable || plan.has_generated_steps() {
             return;
@@ -88,7 +88,7 @@ impl Children {
         }
     }
 
-    /// Rare features come first. So does a truncation, because a file that is rewritten in place seldom survives a crash.
+    /// Prefers rare I/O points, and those after a truncation: a file rewritten in place seldom survives a crash.
     pub(super) fn propose(&mut self, state: &State, seed: u64) -> Option<Proposal> {
         let pending = |choice: &Choice| choice.entry.filter(|id| state.ledger.is_pending(*id));
         let (index, choice) = self.choices.iter().enumerate().min_by_key(|(_, choice)| {
@@ -101,7 +101,7 @@ impl Children {
         Some(Proposal { parent, ..Proposal::new(NAME, plan, entry) })
     }
 
-    /// Adds the faults of a new feature, of which at most the first is listed.
+    /// Adds the faults to try at a newly reached I/O point or assertion. At most the first goes on the to-do list.
     fn add(&mut self, state: &mut State, key: &Key, sighting: &Sighting, depth: usize) {
         let mut moment = match &key.1 {
             _ if depth > 0 || self.parents.len() >= MAX_CLASSES => None,
@@ -117,7 +117,7 @@ impl Children {
         }
     }
 
-    /// A child of a run that reached the feature early, and the id of that run.
+    /// Replays a run that reached the chosen point early, with the chosen fault there. Also returns that run's id.
     fn plan(&self, workload: &Workload, choice: &Choice, rng: &mut Rng) -> Option<(Plan, u64)> {
         let parents = (0..2).filter_map(|_| rng.pick(&self.parents[&choice.key]));
         let (parent, sighting) = parents.min_by_key(|(_, sighting)| sighting.at)?.clone();
@@ -155,7 +155,7 @@ impl Children {
     }
 }
 
-/// The forms of an allowed fault that matter at a sighting: for its node or for all, whichever is allowed.
+/// The variants of a fault that are worth injecting at `at`, aimed at the node that got there or at all nodes.
 fn forms(workload: &Workload, allowed: &Allowed, at: &Sighting, prefers_all: bool) -> Vec<Fault> {
     let [one, all] = [NodeSpec::Node(at.node), NodeSpec::All].map(|victims| allowed.on(victims));
     let mut faults = if one.is_empty() || (prefers_all && !all.is_empty()) { all } else { one };
@@ -163,13 +163,13 @@ fn forms(workload: &Workload, allowed: &Allowed, at: &Sighting, prefers_all: boo
     faults
 }
 
-/// The parent up to this time, and then only this fault.
+/// A plan that equals `parent` up to `time`, and injects only `fault` after that.
 fn child(workload: &Workload, parent: &Plan, fault: PlannedFault, time: Nanos) -> Plan {
     let mut faults: Vec<_> =
         parent.faults().iter().filter(|it| it.at < time).cloned().chain([fault]).collect();
     let mut workload = draw::choose(workload, parent.id.seed);
     let usual = workload.duration;
-    // Earlier faults may be long.
+    // The parent's faults may be long, so end them at most one usual run duration after `time`.
     let healed = faults.iter().map(|it| (it.at + it.lasts).min(time + usual)).max().unwrap_or(time);
     faults.iter_mut().for_each(|it| it.lasts = it.lasts.min(healed - it.at));
     let mut end = healed + DRIFT + usual / 5 + workload.calm;
@@ -189,7 +189,7 @@ fn child(workload: &Workload, parent: &Plan, fault: PlannedFault, time: Nanos) -
     })
 }
 
-/// False if the fault does about the same at a neighbouring point.
+/// Whether a fault is worth injecting at this I/O point or assertion, and is not covered by a neighbouring point.
 pub(super) fn matters(fault: &Fault, feature: &Feature, nodes: u16) -> bool {
     let Feature::Point(point) = feature else { return fault.silences() };
     let (after, before) = (point.after.as_ref().map(|it| it.io), point.before.io);

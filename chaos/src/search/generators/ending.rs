@@ -1,10 +1,10 @@
-//! An ending that reveals damage, which later writes would cover: clients only read, at every node, and all restart.
+//! Ends a run so that later writes cannot cover up damage: clients only read, at every node, and all nodes restart.
 
 use crate::faults::Fault;
 use crate::plan::{Moment, NO_MODEL, Plan, PlannedFault, PlannedOperation};
 use chaos_node::{Nanos, NodeId};
 
-/// Whether reads show anything. Without a write before them, the run would be unknown.
+/// Whether a plan can end with only reads. It needs a write before the faults, or its verdict could be unknown.
 pub(super) fn suits(plan: &Plan) -> bool {
     plan.oracle.model != NO_MODEL && !plan.load.final_reads.is_empty() && writes_in_baseline(plan)
 }
@@ -13,7 +13,7 @@ pub(super) fn writes_in_baseline(plan: &Plan) -> bool {
     plan.load.write.as_ref().is_some_and(|write| plan.baseline.operations.contains(write))
 }
 
-/// Replaces the operations from this time on. The final reads follow the restart.
+/// Replaces all operations after `from` by reads, and injects `restart` at the end, before the final reads.
 pub(super) fn add(plan: &mut Plan, from: Nanos, restart: Option<Fault>) {
     let (nodes, mut clients) = (plan.serving(), std::mem::take(&mut plan.load.clients));
     let reads = plan

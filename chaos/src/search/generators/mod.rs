@@ -17,27 +17,27 @@ use super::situation::Data;
 use super::state::State;
 use crate::plan::Plan;
 
-/// It sees no run number, clock or other generator.
+/// A strategy for writing plans. It sees no run number, clock or other generator.
 pub(super) trait PlanGenerator: Send {
-    /// It must take one of its pending entries if it has any.
+    /// Proposes the next run. If this generator has pending entries in the to-do list, the run must try one of them.
     fn propose(&mut self, state: &State, seed: u64) -> Option<Proposal>;
 
-    /// The cost of its next run, unless that is about the same as of its earlier ones. `mean` is that of all runs.
+    /// The cost of the next run, or `None` if it is like this generator's earlier runs. `mean` is over all runs.
     fn next_cost(&self, _state: &State, _mean: u64) -> Option<u64> {
         None
     }
 
-    /// Takes the result of any run, and lists the entries that it has revealed.
+    /// Learns from the result of any generator's run, and may add entries to the to-do list.
     fn observe(&mut self, _state: &mut State, _run: &Finished<'_>) {}
 }
 
 pub(super) struct Proposal {
-    /// None leaves the run to its seed.
+    /// `None` means that the plan is sampled from the run's seed.
     pub plan: Option<Plan>,
     /// Names the run in reports.
     pub strategy: &'static str,
     pub parent: Option<u64>,
-    /// One for each of its first episodes.
+    /// The to-do entries that the run tries, in the order in which its script gets to them.
     pub tries: Vec<EntryId>,
     pub data: Data,
 }
@@ -48,14 +48,14 @@ impl Proposal {
     }
 }
 
-/// A result, with what its run was to try.
+/// The result of a run, with the to-do entries that the run was to try.
 pub(super) struct Finished<'a> {
     pub result: &'a RunResult,
     pub tries: &'a [EntryId],
     pub data: Data,
 }
 
-/// Those that have anything to try in this workload.
+/// Creates the generators that have anything to try in this workload, each with its share of the budget.
 pub(super) fn open(state: &mut State) -> Vec<Share> {
     let is_election = state.workload.target.is_election();
     let all = [
@@ -68,7 +68,7 @@ pub(super) fn open(state: &mut State) -> Vec<Share> {
         outages::open(state, if is_election { 3 } else { 1 }),
     ];
     let mut shares = Vec::from_iter(all.into_iter().flatten());
-    // Only seeds inject some faults, and in the protocols that chaos hosts they aim at the events of nodes.
+    // Random runs get more weight if scripts cannot inject some faults, or cannot aim at a hosted protocol's events.
     let weight = if super::listed::are_all(state) { 2 } else { 12 };
     shares.push(random::open(state, weight, !shares.is_empty()));
     shares

@@ -6,7 +6,6 @@ use crate::search::scripts::outages;
 use crate::search::state::State;
 
 const NAME: &str = "outages";
-/// Its number of runs in `-n auto`.
 const RUNS: u64 = 3;
 
 struct Outages;

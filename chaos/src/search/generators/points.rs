@@ -1,11 +1,11 @@
-//! A fault at each class of I/O points that a run has reached: of the node itself, or of its peer.
+//! Injects a fault at each I/O point that a run has reached, into the node that reaches the point or into its peer.
 //!
-//! A script waits for the point. Where no script can, and at assertions, a [child](super::children) has the fault.
+//! A script waits for the point. If no script can, and at assertions, a [replay](super::children) injects the fault.
 //!
-//! A class is a pair of operations of one thread, so a thread pool has a class for almost every pair. Therefore a class
-//! on files is listed only if it is the first before its second operation, or the first after its first one.
+//! A *class* of points is a pair of consecutive I/O operations of one thread. A thread pool produces almost every pair,
+//! so a class on files is tried only if its first or its second operation is new in that position.
 //!
-//! A class that the run of an [action](crate::search::actions) has revealed is awaited during that action.
+//! If a class first appeared during an operator's [action](crate::search::actions), the script repeats that action.
 
 use super::amounts::FIRST_WRITES;
 use super::children::{Children, matters};
@@ -24,22 +24,22 @@ use crate::world::WorldKind;
 use chaos_node::NodeId;
 
 pub(super) const NAME: &str = "I/O points";
-/// Each power cut is one sample of what the disk may lose.
+/// The number of power cuts at each I/O point, because each samples only one way in which the disk may lose data.
 const POWER_CUTS: usize = 3;
-/// A point that a run reaches this often is assumed to need only writes, and no restart.
+/// An I/O point that a run reaches this often is assumed to be reached by ordinary writes, without a restart.
 pub(in crate::search) const FREQUENT: u64 = 16;
-/// Bounds the entries of a program whose file names are all different.
+/// The most I/O points to try. It bounds the work for a program whose file names all differ.
 pub(super) const MAX_CLASSES: usize = 400;
 
-/// A class of points, with one fault.
+/// An I/O point (a pair of consecutive I/O operations of one thread), with one fault to inject there.
 struct Class {
     watch: Watch,
     /// An index into [`State::faults`].
     fault: usize,
-    /// The cheapest with which it was reached.
+    /// The least stored data with which a run has reached the point.
     data: Data,
     count: u64,
-    /// The index of the action in whose run it was first seen.
+    /// The index of the operator action, such as an upgrade, in whose run the point was first seen.
     action: Option<usize>,
     entries: Vec<EntryId>,
 }
@@ -59,7 +59,7 @@ pub(in crate::search) fn applies(state: &State) -> bool {
     state.world == WorldKind::Exact && state.faults.iter().any(|fault| may_wait(state, fault))
 }
 
-/// Whether a script can inject this fault at a point.
+/// Whether a script can wait for an I/O point, and inject this fault there.
 fn may_wait(State { workload, .. }: &State, fault: &ListedFault) -> bool {
     let is_election = workload.target.is_election() && limits::of_scripts(workload).is_none();
     (fault.has_episodes || (is_election && !fault.is_spaced))
@@ -76,7 +76,7 @@ impl Points {
     fn add(&mut self, state: &mut State, sighting: &Sighting, data: Data, action: Option<usize>) {
         let Feature::Point(point) = &sighting.feature else { return };
         let role = role_of(&state.workload, sighting.node);
-        // The state of a client of other services is in those services.
+        // A node that depends on other services keeps its state in them, so killing it between two messages matters.
         let has_dependency = role < role_of(&state.workload, NodeId(state.workload.nodes));
         let mut classes = Vec::new();
         for (fault, listed) in state.faults.iter().enumerate() {
@@ -106,7 +106,7 @@ impl Points {
 
     fn add_class(&mut self, state: &mut State, mut new: Class) {
         let (fault, Watch { point, peer }) = (&state.faults[new.fault], &new.watch);
-        // A disk error or a dead peer fails the next operation, whatever came before.
+        // A disk error or a dead peer fails the next I/O operation, so the previous operation is irrelevant.
         let (mut has_after, mut has_before) = (!fault.form().kills() || peer.is_some(), false);
         let cause = new.cause(state).map(|action| action.origin);
         for known in &mut self.classes {
@@ -123,7 +123,7 @@ impl Points {
                 has_before |= known.watch.point.before == point.before;
             }
         }
-        // Each of these would repeat thousands of writes.
+        // Points that appear only after thousands of writes are optional, because each attempt repeats those writes.
         let is_optional = matches!(new.data, Data::Writes(count) if count > FIRST_WRITES);
         let is_excluded = self.classes.len() >= MAX_CLASSES || (is_optional && state.scope.is_auto);
         if (has_after && has_before) || is_excluded {
@@ -141,12 +141,12 @@ impl Points {
 }
 
 impl Class {
-    /// The action without which it is probably not reached. The run of an action also has frequent points of its writes.
+    /// The operator action that is probably needed to reach this point. A frequent point comes from ordinary writes.
     fn cause<'s>(&self, state: &'s State) -> Option<&'s Action> {
         self.action.filter(|_| self.count < FREQUENT).map(|index| &state.actions[index])
     }
 
-    /// The part of a run that an episode takes. Each has to repeat what makes its data expensive.
+    /// The part of a run that one attempt at this point takes. Each attempt must first store the data that it needs.
     fn size(&self, state: &State) -> u64 {
         match self.data {
             _ if state.workload.target.is_election() => RUN,
@@ -158,8 +158,8 @@ impl Class {
         }
     }
 
-    /// A rare point is first awaited while a follower catches up, and a frequent one at the leader. After a miss, the
-    /// other node restarts.
+    /// One attempt to inject the fault at this I/O point. A rare point is first awaited while a follower catches up,
+    /// and a frequent point at the leader. If that missed the point, the second attempt restarts the other node.
     fn episode(&self, state: &State, id: EntryId, seed: u64) -> Episode {
         let (entry, is_rare) = (&state.ledger[id], self.count < FREQUENT);
         let moment = if is_rare || entry.was_missed { Moment::Restart } else { Moment::Any };
@@ -209,7 +209,7 @@ impl PlanGenerator for Points {
         let (_, first @ (_, data, _, size), ..) = *pending.first()?;
         pending.retain(|(_, group, ..)| *group == first);
         pending.truncate((RUN / size) as usize);
-        // Many systems survive no power cut.
+        // Power cuts go last, because many systems fail at the first, which would end the run.
         pending.sort_by_key(|(.., class, _)| {
             matches!(state.faults[class.fault].form(), Fault::PowerCut(_))
         });
@@ -227,7 +227,7 @@ impl PlanGenerator for Points {
         let data = if run.data == Data::Empty { Data::Tiny } else { run.data };
         let is_tried = |action: &Action| action.entry.is_some_and(|id| run.tries.contains(&id));
         let action = state.actions.iter().position(is_tried);
-        // Nothing says which points of any other run need its actions.
+        // If a run mixed operator actions with other faults, it is unknown which I/O points need them, so skip it.
         if action.is_none()
             && !state.actions.is_empty()
             && run.result.plan.all_faults().any(is_action)

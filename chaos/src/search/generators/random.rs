@@ -1,7 +1,7 @@
-//! The plans of seeds.
+//! The generator of ordinary runs, whose plans are sampled at random from their seeds.
 //!
-//! A run that only repeats a known finding costs time, and its failure hides later ones. So most leave out the faults
-//! that such a finding needs.
+//! A run that only repeats a known finding costs time, and its failure hides later failures. So most runs leave out the
+//! faults that trigger known findings.
 
 use super::{Finished, PlanGenerator, Proposal};
 use crate::finding::{Id, avoid};
@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 pub(in crate::search) const NAME: &str = "random faults";
 
 struct Random {
-    /// The time between the operations of a seed.
+    /// The workload's original time between operations, which a plan sampled from a seed alone has.
     every: Nanos,
     /// How many runs have had each failure.
     seen: BTreeMap<Id, u64>,
@@ -30,7 +30,7 @@ pub(super) fn open(state: &mut State, weight: u64, is_listed: bool) -> Share {
 impl PlanGenerator for Random {
     fn propose(&mut self, state: &State, seed: u64) -> Option<Proposal> {
         let (workload, entry) = (&state.workload, state.ledger.next(NAME));
-        // The suspects of a single failure are mostly bystanders.
+        // Avoid only failures that occurred twice: most of the faults before a single failure are unrelated to it.
         let repeated = self.seen.iter().filter(|(_, runs)| **runs > 1).map(|(id, _)| id);
         let known: Vec<&Id> = workload.accepted.keys().chain(repeated).collect();
         let has_findings = !known.is_empty() || !state.blamed.is_empty();

@@ -13,7 +13,7 @@ use chaos_node::NodeId;
 struct Sequences {
     name: &'static str,
     family: Family,
-    /// The number of its runs so far.
+    /// The number of runs that this generator has proposed so far.
     turn: u64,
     points: Vec<(NodeId, IoPoint, u64)>,
 }

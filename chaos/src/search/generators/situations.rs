@@ -1,7 +1,7 @@
-//! Every single condition, then each fault with each other condition, and then random combinations.
+//! Tries fault scenarios (*situations*): each condition alone, then each fault with each, then random combinations.
 //!
-//! The single conditions are the *sweep*: each action, each fault at each victim under the usual conditions, and each other
-//! moment, load and kind of data with one fault.
+//! The first stage is the *sweep*: each operator action, each fault at each victim under the usual conditions, and each
+//! other timing, load and kind of data with one fault.
 
 use super::amounts::FIRST_WRITES;
 use super::{Finished, PlanGenerator, Proposal};
@@ -25,7 +25,7 @@ const BLOCK: u32 = 4096;
 #[derive(Default)]
 struct Situations {
     entries: BTreeMap<EntryId, Listed>,
-    /// Each has a run of its own for one action or a pair, by their indexes.
+    /// The to-do entries that test one operator action or a pair in a run of their own, with the actions' indexes.
     actions: BTreeMap<EntryId, Vec<usize>>,
 }
 
@@ -38,7 +38,7 @@ struct Listed {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Tier {
     Sweep,
-    /// A single condition that only a trial has shown to be possible.
+    /// The first scenario with a larger kind of data. It is listed once the maximum value size has been measured.
     Measured,
     Pair,
 }
@@ -51,7 +51,7 @@ pub(super) fn open(state: &mut State, weight: u64) -> Option<Share> {
         .then(|| Share::new(NAME, weight, situations))
 }
 
-/// The number of situations in the sweep.
+/// The number of fault scenarios in the first stage of a campaign, which tries each fault, timing, load and data once.
 pub fn sweep_length(workload: &Workload, world: WorldKind) -> u64 {
     let state = State::new(workload, world, Scope::WHOLE);
     let situations = initial(&state).into_iter().filter(|listed| listed.tier == Tier::Sweep);
@@ -64,13 +64,13 @@ fn initial(state: &State) -> Vec<Listed> {
     let mut seen = BTreeSet::new();
     for situation in (0..state.faults.len()).flat_map(|fault| variations(state, fault)) {
         let Situation { fault, moment, load, data } = situation;
-        // Each role has its own way to start and to connect.
+        // Try each fault timing once per node role, because each role starts and connects in its own way.
         let role = (moment != Moment::Any).then_some(state.faults[fault].role);
         let single = if data >= Data::Long { Tier::Measured } else { Tier::Sweep };
         let tier = if seen.insert((role, moment, load, data)) { single } else { Tier::Pair };
         all.push(Listed { situation, tier });
     }
-    // Nodes that start apart are part of each deployment, so they precede the less common faults. Dependencies come first here too.
+    // Nodes start at different times in every deployment, so test that before less common faults, dependencies first.
     all.sort_by_key(|Listed { situation, .. }| {
         let fault = &state.faults[situation.fault];
         match situation.moment {
@@ -82,7 +82,7 @@ fn initial(state: &State) -> Vec<Listed> {
     all
 }
 
-/// The situations of a fault that differ from the usual one in one condition.
+/// The scenarios of one fault that differ from its default scenario in exactly one of timing, load and stored data.
 fn variations(state: &State, index: usize) -> Vec<Situation> {
     let State { workload, world, faults, .. } = state;
     let (fault, usual, mut all) = (&faults[index], Situation::usual(index), Vec::new());
@@ -122,13 +122,13 @@ fn variations(state: &State, index: usize) -> Vec<Situation> {
     let is_longest =
         !faults.iter().any(|other| other.name == fault.name && other.lasts > fault.lasts);
     for load in [Load::Idle, Load::Light, Load::Saturated] {
-        // Other faults have no effect without requests.
+        // Without requests, only a fault that makes a node unreachable has any effect.
         let applies = fault.has_episodes && is_longest && (load != Load::Idle || form.silences());
         if applies && limits::of_load(workload, load).is_none() {
             all.push(Situation { load, ..usual });
         }
     }
-    // Short records may all fit into the last block of their file.
+    // Small values may all fit into a file's last block, so a full disk shows only after many writes.
     let may_fit = matches!(form, Fault::Disk(disk) if disk.trouble == DiskTrouble::Full)
         && state.value_size.is_some_and(|size| size < BLOCK);
     let (long, much) = (state.value_size > Some(0), Data::Writes(FIRST_WRITES));
@@ -167,7 +167,7 @@ impl Situations {
         }
     }
 
-    /// Situations of any moment under any load with any data, for a campaign that has tried all its entries.
+    /// Random combinations of fault, timing, load and data for one run, once the campaign's to-do list is done.
     fn combinations(&self, state: &State, rng: &mut Rng) -> Option<Vec<Situation>> {
         let mut all = Vec::from_iter(self.entries.values().map(|listed| listed.situation));
         all.retain(|situation| situation.size(state) < RUN);

@@ -1,4 +1,4 @@
-//! The scripts of operators' [actions](crate::search::actions).
+//! Scripts that test operator [actions](crate::search::actions), such as an upgrade or a wipe.
 
 use super::builder::{DOWNTIME, LEADER, all, only};
 use super::episodes::{Run, VICTIM, reference};
@@ -13,16 +13,16 @@ use crate::search::state::State;
 use crate::workload::draw;
 use chaos_node::Nanos;
 
-/// Marks the end of the I/O points that an action may have caused.
+/// The label of the crash that ends the test of an operator action. Later I/O is not attributed to the action.
 pub(in crate::search) const CLOSING_CRASH: &str = "crash after the action";
-/// The name of an action's fault and of its nodes.
+/// The name by which script steps refer to an operator action's fault, and to the nodes that it targets.
 const ACTOR: &str = "actor";
-/// Work in the background may outlive the command that has started it.
+/// The wait after an operator's command, whose background work may outlive it.
 const AFTERMATH: Nanos = Nanos::from_secs(1);
 /// The number of keys that are read again after a crash.
 const LATEST_KEYS: usize = 12;
 
-/// The run of one action, or of two at once. After each step the cluster must serve, and survive a crash of all nodes.
+/// The plan for one operator action, or two at once. After each step the cluster must serve, and survive a crash.
 pub(in crate::search) fn plan(
     state: &State,
     name: &str,
@@ -38,7 +38,7 @@ pub(in crate::search) fn plan(
     for step in 0..first.steps {
         run.builder.mark(name, step, first.steps);
         if step == 0 {
-            // These keep the points of ordinary writes from being rare.
+            // Write enough that the I/O points of ordinary writes are frequent, and so not attributed to the action.
             let writes = run.writes(2 * FREQUENT);
             run.builder.work(writes, all());
         } else if let Some(time) = first.every {
@@ -63,7 +63,7 @@ pub(in crate::search) fn plan(
 }
 
 impl Run<'_> {
-    /// Starts the actions, and a load that lasts for as long as they may. It may repeat an action that is an operation.
+    /// Starts the operator actions and a client load. With `repeats`, an action that is a client operation is repeated.
     fn start(&mut self, actions: &[Action], repeats: bool) {
         let (mut own, mut to) = (None, all());
         for (index, action) in actions.iter().enumerate() {
@@ -94,7 +94,7 @@ impl Run<'_> {
         self.builder.wait(AFTERMATH);
     }
 
-    /// Waits for their commands too, because one that still runs would keep the next from starting.
+    /// Ends the actions and waits for their commands, because a running command would keep the next from starting.
     fn end_actions(&mut self, actions: &[Action]) {
         let mut within = self.builder.reaction;
         for action in actions {
@@ -111,7 +111,7 @@ impl Run<'_> {
         self.builder.read_all(reads, at);
     }
 
-    /// The episode of a fault at an I/O point of an action. If no node reaches that, the fault follows the action.
+    /// Injects a fault at an I/O point of an operator action, or after the action if no node reaches that point.
     pub(super) fn during_action(
         &mut self,
         actions: &[Action],
@@ -122,7 +122,7 @@ impl Run<'_> {
         let action = &actions[cause.action..=cause.action];
         let actor = match &action[0] {
             Action { deed: Deed::Operation(_), on, .. } => on.clone(),
-            // The fault of the episode must not hit several nodes.
+            // Watch the action's victim only if there is just one, because the fault at the point must hit one node.
             Action { deed: Deed::Fault(fault), .. } => has_one_victim(fault).then(|| only(ACTOR)),
         };
         let watched = match (actor.filter(|_| cause.is_local), watch.peer) {
@@ -150,7 +150,7 @@ impl Run<'_> {
         self.reveal_damage(actions, action[0].origin, episode);
     }
 
-    /// What an interrupted action has left behind may do harm only in the next action, and show only after a restart.
+    /// Repeats the actions and crashes the node: an interrupted action's leftovers may harm only the next action.
     fn reveal_damage(&mut self, actions: &[Action], origin: usize, episode: &Episode) {
         let is_due = |(index, action): &(usize, &Action)| {
             action.origin == *index
@@ -166,7 +166,7 @@ impl Run<'_> {
             {
                 on.nodes = vec![NodeRef::Named(VICTIM.to_owned())];
             }
-            // A further repetition could repair the damage.
+            // Send the operation only once, because a second one could repair the damage.
             self.start(&again, false);
             self.finish(&again);
         }

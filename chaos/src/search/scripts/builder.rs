@@ -1,4 +1,4 @@
-//! The steps of which episodes consist.
+//! Builds the steps of generated scripts: faults, waits and client operations.
 
 use super::faults::Faults;
 use crate::faults::ladder;
@@ -11,19 +11,19 @@ use crate::world::WorldKind;
 use chaos_node::{Nanos, NodeId, Operation, Rng, Value};
 use std::collections::BTreeSet;
 
-/// How long an episode waits for a reaction, unless the system has longer timeouts.
+/// How long a script waits for a reaction such as a failover, unless the system has longer timeouts.
 const REACTION: Nanos = Nanos::from_secs(30);
-/// The same in real time, for a server that does not report leaders, and so may have no failover at all.
+/// The wait for a reaction in real time, if the server reports no leader and so may never fail over.
 const BRIEF_REACTION: Nanos = Nanos::from_secs(9);
-/// Each wait has its own bound, and the first that runs out ends the run. So this limit is seldom reached.
+/// The limit on a script's total waiting. It is seldom reached, because the first wait that times out ends the run.
 const LONGEST: Nanos = Nanos::from_secs(20 * 60);
-/// The least time between two probes. It grows to a sixth of the wait.
+/// The shortest gap between requests that poll the cluster. The gap grows to a sixth of the time waited so far.
 const PROBE: Nanos = Nanos::from_millis(30);
-/// The name of a fault that accompanies an episode. It ends in time, because it may keep the system from reacting.
+/// The name of a mild background fault, such as a slow link. It ends by itself, because it may block a failover.
 const MILD: &str = "mild";
 const MILD_LASTS: Nanos = Nanos::from_secs(4);
 
-/// The time between a crash and a restart that waits for nothing.
+/// How long a crashed node stays down if it is restarted right away.
 pub(super) const DOWNTIME: Nanos = Nanos::from_millis(10);
 pub(super) const LEADER: NodeRef = NodeRef::Spec(NodeSpec::Leader);
 pub(super) const ONE: NodeRef = NodeRef::Spec(NodeSpec::One);
@@ -44,13 +44,13 @@ pub(super) struct Builder<'a> {
     pub(super) workload: &'a Workload,
     pub(super) faults: Faults,
     pub(super) rng: Rng,
-    /// Whether the next episode begins at once, before the system has recovered.
+    /// Whether the next fault sequence begins at once, before the system has recovered.
     pub(super) is_hurried: bool,
     generator: Generator<'a>,
-    /// All operations if none only reads, as with transactions.
+    /// The read-only operations, or all operations if none is read-only, as with transactions.
     reads: Mix,
     writes: Mix,
-    /// The mean time between two operations of this episode.
+    /// The mean time between two operations in the current section of the script.
     every: Nanos,
     pub(super) reaction: Nanos,
     pub(super) reports_leaders: bool,
@@ -63,7 +63,7 @@ pub(super) struct Builder<'a> {
 }
 
 impl<'a> Builder<'a> {
-    /// None if clients never write, so that they see no reaction.
+    /// `None` if clients never write, because a script needs writes to see the system react.
     pub(super) fn new(
         workload: &'a Workload,
         world: WorldKind,
@@ -102,7 +102,7 @@ impl<'a> Builder<'a> {
         })
     }
 
-    /// Begins the episode with this index. Only responses limit the rate, unless the workload states one.
+    /// Begins section `index` of the script. Clients send as fast as responses arrive, unless the workload sets a rate.
     pub(super) fn mark(&mut self, name: &str, index: u64, episodes: u64) {
         self.end_mild_fault();
         self.push(Act::Episode { name: name.to_owned() });
@@ -116,7 +116,7 @@ impl<'a> Builder<'a> {
         }
     }
 
-    /// A protocol's own properties and `one-leader` need operations that a run with only a few may lack.
+    /// Whether a full ordinary load must come first: `one-leader` and a protocol's own properties need many operations.
     fn needs_ordinary_load(&self) -> bool {
         !self.workload.is_external
             && self
@@ -127,10 +127,10 @@ impl<'a> Builder<'a> {
                 .any(|check| !check.is_built_in() || *check == Property::ONE_LEADER)
     }
 
-    /// Begins an episode at a sampled rate, and waits until operations are under way.
+    /// Begins a section of the script at a sampled request rate, and waits until operations are under way.
     pub(super) fn begin(&mut self, name: &str, index: u64, episodes: u64) {
         self.mark(name, index, episodes);
-        // Then only the responses limit the rate.
+        // A saturated load has no pause between operations: only the responses limit the rate.
         let is_saturated = self.workload.is_default.rate && self.one_in(3);
         self.every = if is_saturated { Nanos::ZERO } else { self.workload.every };
         if std::mem::take(&mut self.is_hurried) {
@@ -168,7 +168,7 @@ impl<'a> Builder<'a> {
                 _ => {}
             }
         }
-        // Steps also take time to begin, and faults to be injected.
+        // Add a margin, because starting steps and injecting faults take time too.
         let limit = fixed + bounds.min(LONGEST) + self.reaction;
         draw::with_script(self.workload, seed, self.steps, limit)
     }
@@ -177,7 +177,7 @@ impl<'a> Builder<'a> {
         self.steps.push(ScriptStep::new(0, act));
     }
 
-    /// Makes the times of the last step count in failovers.
+    /// Makes the last step's durations multiples of the failover time that the run measures.
     pub(super) fn scale_last(&mut self) {
         self.steps.last_mut().expect("an episode has begun").scaled = true;
     }
@@ -186,13 +186,12 @@ impl<'a> Builder<'a> {
         self.rng.below(count) == 0
     }
 
-    /// A time of any order of magnitude up to so many milliseconds.
+    /// Samples a duration of at most `millis` milliseconds, with each order of magnitude equally likely.
     pub(super) fn up_to(&mut self, millis: u64) -> Nanos {
         ladder(Nanos::from_millis(millis) / 512, Nanos::from_millis(millis), &mut self.rng)
     }
 }
 
-/// Faults.
 impl Builder<'_> {
     pub(super) fn inject(&mut self, fault: &Fault, on: Option<Selection>, name: &str) {
         let (fault, draw, name) = (fault.clone(), self.rng.next_u64(), Some(name.to_owned()));
@@ -204,7 +203,6 @@ impl Builder<'_> {
         self.inject(fault, Some(self.replica(victim, among)), name);
     }
 
-    /// Injects a fault into each replica.
     pub(super) fn hit_all(&mut self, fault: &Fault, name: &str) {
         for node in self.faults.replicas.clone() {
             self.hit(fault, NodeRef::Spec(NodeSpec::Node(node)), all(), name);
@@ -227,13 +225,12 @@ impl Builder<'_> {
     }
 }
 
-/// Waits.
 impl Builder<'_> {
     pub(super) fn wait(&mut self, time: Nanos) {
         self.push(Act::Wait { time });
     }
 
-    /// The script ends here unless this happens.
+    /// Waits for `condition`. If the wait times out, the script ends here.
     pub(super) fn require(&mut self, condition: Condition, of: Selection) {
         self.require_within(condition, of, self.reaction);
     }
@@ -250,7 +247,7 @@ impl Builder<'_> {
         self.await_listening_within(of, self.reaction);
     }
 
-    /// Nodes without clients need not have a port.
+    /// Waits until these nodes listen, except for nodes that clients do not talk to, which need not have a port.
     pub(super) fn await_listening_within(&mut self, mut of: Selection, within: Nanos) {
         let serving = self.workload.target.serving(self.workload.nodes);
         of.not.extend(self.nodes_where(|node| node.0 > serving));
@@ -261,14 +258,14 @@ impl Builder<'_> {
         self.await_service_within(of, self.reaction);
     }
 
-    /// Waits for a response without overwriting anything.
+    /// Waits until a read succeeds. A write could overwrite the damage that a fault has done.
     pub(super) fn await_service_within(&mut self, of: &Selection, within: Nanos) {
         let key = self.hot_key();
         self.probe(of, within, |builder, _| builder.read(&key));
         self.require_within(Condition::Operations(1), of.clone(), within);
     }
 
-    /// Waits until these nodes respond again. The cluster may serve without one that hangs.
+    /// Waits until these nodes themselves respond. The cluster may serve while one of them hangs.
     pub(super) fn await_response(&mut self, of: &Selection) {
         let key = self.hot_key();
         self.probe(of, self.reaction, |builder, _| PlannedOperation {
@@ -289,9 +286,8 @@ impl Builder<'_> {
     }
 }
 
-/// Operations.
 impl Builder<'_> {
-    /// Sends writes for as long as a reaction may take.
+    /// Polls with writes for as long as a failover or a restart may take.
     pub(super) fn probe_with_writes(&mut self, key: &Value, to: &Selection) {
         self.probe(to, self.reaction, |builder, _| builder.write(key));
     }
@@ -308,11 +304,11 @@ impl Builder<'_> {
     /// Sends each operation to one node only, and does not wait for responses, which may come after a failover or never.
     pub(super) fn send_once(&mut self, mut operations: Vec<PlannedOperation>, to: Selection) {
         for (index, operation) in operations.iter_mut().enumerate() {
-            // More would leave no client for the next leader.
+            // At most two operations wait through a failover, so that clients remain free for the next leader.
             (operation.direct, operation.patient) = (true, index < 2 && self.may_be_patient());
         }
         self.load(operations, to);
-        // Operations start only while a step waits.
+        // Operations start only while a step waits, so wait a microsecond.
         self.wait(Nanos(1000));
     }
 
@@ -327,7 +323,7 @@ impl Builder<'_> {
         self.push(Act::Load { operations, to, retry: false });
     }
 
-    /// Sends operations, and waits until they are over or the system is plainly absent.
+    /// Sends operations, and waits until they complete or the system is clearly unavailable.
     pub(super) fn work(&mut self, operations: Vec<PlannedOperation>, to: Selection) {
         let each = self.every * 2 + self.workload.policy.timeouts.attempt / 10;
         let within = self.workload.policy.timeouts.attempt + each * operations.len() as u64;
@@ -335,7 +331,7 @@ impl Builder<'_> {
         self.await_at_most(Condition::Idle, all(), within);
     }
 
-    /// Sends ever fewer operations for this time, each to a random node.
+    /// Polls the cluster for `time`: sends operations at growing intervals, each to a random node.
     pub(super) fn probe(
         &mut self,
         to: &Selection,
@@ -353,14 +349,14 @@ impl Builder<'_> {
         self.load(operations, to.clone());
     }
 
-    /// Reads what may have been written since the last time, before anything overwrites it.
+    /// Reads the keys that were written since the last call, before anything overwrites them.
     pub(super) fn read_back(&mut self, at: Selection) {
         let keys = std::mem::take(&mut self.unread);
         let reads = keys.iter().map(|key| self.read(key)).collect();
         self.read_all(reads, at);
     }
 
-    /// The script ends here unless each of these reads succeeds.
+    /// Sends reads with retries. The script ends here unless each read succeeds.
     pub(super) fn read_all(&mut self, operations: Vec<PlannedOperation>, to: Selection) {
         let paced = self.every * 2 * operations.len() as u64;
         let within = self.reaction + Nanos::from_secs(paced.as_millis() / 1000);
@@ -368,7 +364,7 @@ impl Builder<'_> {
         self.require_within(Condition::Idle, all(), within);
     }
 
-    /// The workload's operations, and a few writes to cold keys.
+    /// Samples the workload's operations, with a few writes to cold keys, which are not overwritten soon.
     pub(super) fn mixed(&mut self, count: u64) -> Vec<PlannedOperation> {
         let one = |_| {
             let cold = if self.one_in(8) { self.generator.cold() } else { None };
@@ -379,7 +375,7 @@ impl Builder<'_> {
         (0..count).map(one).collect()
     }
 
-    /// Writes that no later one covers, if the run has cold keys.
+    /// Samples writes to cold keys, which later writes do not overwrite, or else to ordinary keys.
     pub(super) fn lasting_writes(&mut self, count: u64) -> Vec<PlannedOperation> {
         let one = |_| {
             let cold = self.generator.cold();

@@ -1,10 +1,10 @@
 //! Churn: one leader after the other is deposed, with a few operations around each fault.
 //!
-//! Bugs of consensus need several elections in a row, and logs that differ at each. Operations on a healthy cluster
-//! reach none of them, so there are few. The steps know nothing of the protocol's messages.
+//! Consensus bugs need several elections in a row, with logs that differ at each. Operations on a healthy cluster
+//! trigger no such bug, so the script sends few. The steps know nothing of the protocol's messages.
 //!
-//! A run first measures one failover, and all later times are multiples of it. It then has a few episodes, each of which
-//! ends its own faults, so that shrinking can remove any of them.
+//! A run first measures one failover, and all later times are multiples of that time. The script then has a few
+//! sections (episodes), each of which heals its own faults, so that shrinking can remove any section.
 
 use super::builder::{Builder, LEADER, ONE, all, leader, only};
 use crate::faults::ladder;
@@ -21,12 +21,12 @@ const REIGNS_PER_EPISODE: usize = 6;
 const OLD: &str = "old";
 const LATE: &str = "late";
 
-/// The probabilities of one run, in percent. Each ingredient hides some bugs, so runs vary them (swarm testing).
+/// The probability in percent of each event of a leader change. Each hides some bugs, so runs vary them.
 #[derive(Clone, Copy)]
 struct Ingredients {
     /// A leader is deposed at once, or after its first few messages.
     brief_reign: u64,
-    /// A brief reign lasts long enough to replicate what the leader has inherited.
+    /// A short-lived leader stays long enough to replicate the entries that it has inherited.
     replication: u64,
     /// The old leader returns only when its successor is deposed.
     bare_majority: u64,
@@ -40,7 +40,7 @@ struct Ingredients {
     stale_candidate: u64,
     /// Paused nodes resume together, so that all of them stand for election.
     rivals: u64,
-    /// A node sleeps through an election, and then stands for the same term.
+    /// A node is paused throughout an election, and then runs for election in that same term.
     sleeper: u64,
     /// Messages are delayed by about one failover.
     late: u64,
@@ -49,7 +49,7 @@ struct Ingredients {
 }
 
 impl Ingredients {
-    /// Leaders overwrite each other's entries, and none commits one of its own. Independent choices seldom line up like that.
+    /// A preset in which leaders overwrite each other's entries and commit none. Random sampling seldom yields that.
     const DUEL: Ingredients = Ingredients {
         brief_reign: 100,
         replication: 70,
@@ -103,12 +103,12 @@ pub(super) fn build(builder: &mut Builder<'_>, episodes: u64) {
     }
 }
 
-/// A workload that lists its faults gets no others.
+/// Whether the script may delay messages. A workload that lists its faults gets only the listed faults.
 fn delays_messages(workload: &Workload) -> bool {
     workload.is_default.faults
 }
 
-/// A correct leader may stay while its messages are late, and then serves nobody in time.
+/// Whether the leader's messages may be delayed. A correct but slow leader may stay, and violate `availability`.
 pub(super) fn slows_leaders(workload: &Workload) -> bool {
     delays_messages(workload) && !workload.oracle.checks.contains(&Property::AVAILABILITY)
 }
@@ -116,7 +116,7 @@ pub(super) fn slows_leaders(workload: &Workload) -> bool {
 struct Episode<'a, 'b> {
     builder: &'a mut Builder<'b>,
     chances: Ingredients,
-    /// The faults that keep nodes out, the old leader's first.
+    /// The names of the faults that currently keep nodes unreachable. The old leader's fault comes first.
     away: Vec<String>,
     names: u32,
 }
@@ -181,7 +181,7 @@ impl Episode<'_, '_> {
         }
     }
 
-    /// The leader reads what its predecessors wrote. Then the old one is asked for a write that it has missed.
+    /// Reads earlier writes at the new leader and writes there. Then asks the old leader for the write that it missed.
     fn confirm(&mut self) {
         let mut operations = self.builder.latest_reads(4);
         operations.extend(self.builder.mixed(1));
@@ -194,7 +194,7 @@ impl Episode<'_, '_> {
         }
     }
 
-    /// The nodes that are away miss its first part, and may catch up during the second.
+    /// Sends many writes. The unreachable nodes miss a first batch, and may catch up during a second batch.
     fn burst(&mut self) {
         let missed = self.builder.rng.within(8..=64);
         self.write(missed);
@@ -222,7 +222,7 @@ impl Episode<'_, '_> {
         self.builder.work(writes, leader());
     }
 
-    /// Takes the leader out, with as many followers as a majority can spare. Those that were away return.
+    /// Takes down the leader and as many followers as a majority can spare. The previously unreachable nodes return.
     fn depose(&mut self) {
         let fault = if self.has(self.chances.late) && slows_leaders(self.builder.workload) {
             let delay = ladder(FAILOVER, FAILOVER * 3, &mut self.builder.rng);
@@ -269,12 +269,12 @@ impl Episode<'_, '_> {
         }
     }
 
-    /// The sleeper asks for votes in a term that already has a leader, so a node that forgot its vote elects a second one.
-    /// Returns false if the workload lacks the faults for that.
+    /// Pauses a follower during an election, so that it then asks for votes in a term that already has a leader. A node
+    /// that forgot its vote elects a second leader. Returns false if the workload lacks pauses or partitions.
     fn sleep_through_election(&mut self) -> bool {
         let faults = &self.builder.faults;
         let (Some(pause), Some(cut)) = (faults.pause(), faults.isolation()) else { return false };
-        // A candidate with a shorter log gets no vote.
+        // Let all followers catch up first, because a candidate with a shorter log gets no vote.
         self.heal();
         self.wait(FAILOVER, FAILOVER * 2);
         let mut asleep = vec![self.hit(&pause, NodeRef::Follower, &[])];
@@ -288,7 +288,7 @@ impl Episode<'_, '_> {
             self.wait(FAILOVER / 500, FAILOVER / 10);
         }
 
-        // What is left to vote is either the winner or those who voted for it.
+        // Cut off a node, so that the paused follower can ask only the election's winner, or only its voters.
         let keeps_winner = self.has(40);
         let absent = self.hit(&cut, if keeps_winner { NodeRef::Follower } else { LEADER }, &asleep);
         self.away = vec![absent.clone()];
@@ -307,7 +307,7 @@ impl Episode<'_, '_> {
         self.end(&crashed);
     }
 
-    /// If nodes report their leader, no write is needed to find it, so that it can be deposed before it has any.
+    /// Waits for a leader. If nodes report who leads, no write is sent, so the leader can be deposed before its first.
     fn await_leader(&mut self, among: Selection, within: Nanos) {
         if !self.builder.reports_leaders {
             let key = self.builder.hot_key();
@@ -318,7 +318,7 @@ impl Episode<'_, '_> {
         self.builder.load(Vec::new(), all());
     }
 
-    /// Returns the name of the fault.
+    /// Injects a fault into a replica other than the victims of the `spared` faults. Returns the new fault's name.
     fn hit(&mut self, fault: &Fault, victim: NodeRef, spared: &[String]) -> String {
         self.names += 1;
         let name = format!("fault-{}", self.names);

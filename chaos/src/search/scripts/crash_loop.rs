@@ -1,10 +1,10 @@
 //! Crash loops: one node crashes many times in a run, each time at other I/O points.
 //!
-//! A round restarts the node, reads what it should have kept, and writes fresh keys. The first of the round's points that
-//! the node reaches cuts that short, so the next crash often hits the recovery, or the next compaction. A replica may
-//! miss many writes while it is down, which puts a state transfer into its recovery.
+//! A round restarts the node, reads what it should have kept, and writes fresh keys. As soon as the node reaches one of
+//! the round's I/O points, it crashes again, often during its recovery or the next compaction. A replica may miss many
+//! writes while it is down, so that its recovery includes a state transfer.
 //!
-//! The points are those that earlier runs have reached, so each crash loop finds new ones for later loops.
+//! The I/O points come from earlier runs, so each crash loop discovers new points for later loops.
 
 use super::builder::{Builder, all, only};
 use crate::faults::NodeSpec;
@@ -13,7 +13,7 @@ use crate::plan::script::{Act, Condition, NodeRef, except};
 use chaos_node::{Nanos, Rng};
 
 const CRASHES_PER_EPISODE: usize = 5;
-/// The kernel waits for at most 32 points at a time.
+/// The most I/O points in one crash loop. The guest kernel can watch at most 32 at a time.
 pub(super) const MOST_POINTS: usize = 24;
 const VICTIM: &str = "victim";
 
@@ -42,7 +42,7 @@ pub(super) fn build(builder: &mut Builder<'_>, points: &[(IoPoint, u64)], episod
             let count = builder.rng.below(3);
             let mut writes = builder.lasting_writes(count);
             if !falls_behind && builder.one_in(2) {
-                // Enough for a compaction.
+                // Send enough writes to trigger a compaction.
                 writes.extend((0..64).map(|_| builder.write(&key)));
             }
             builder.work(writes, all());
@@ -53,7 +53,7 @@ pub(super) fn build(builder: &mut Builder<'_>, points: &[(IoPoint, u64)], episod
     }
 }
 
-/// The next point that the run has not used, and some rarer ones, which the node may not reach at all.
+/// Picks the I/O points for one crash: a point that the run has not used yet, and some others, preferably rare ones.
 fn deal(points: &[(IoPoint, u64)], unused: &mut Vec<usize>, rng: &mut Rng) -> Vec<IoPoint> {
     if unused.is_empty() {
         unused.extend(0..points.len());
@@ -86,7 +86,7 @@ fn restart_and_read(builder: &mut Builder<'_>) {
     builder.await_listening(only(VICTIM));
     builder.await_service(&all());
     if builder.faults.replicas.len() > 1 {
-        // Its peers must notice it before it can catch up.
+        // The peers must notice the restarted node before it can catch up.
         builder.wait(Nanos::from_millis(300));
     }
     let reads = builder.latest_reads(4);

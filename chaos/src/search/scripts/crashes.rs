@@ -1,4 +1,4 @@
-//! The sequences that end with a restart, and with reading what should have survived it.
+//! Fault sequences that end with a restart, and then read the data that should have survived it.
 
 use super::Sequence;
 use super::builder::{Builder, DOWNTIME, LEADER, ONE, all, only};
@@ -10,7 +10,7 @@ use chaos_node::Nanos;
 const CRASHED: &str = "crashed";
 const FAULTY: &str = "faulty";
 const SILENT: &str = "silent";
-/// Longer than the usual period of flushes in the background.
+/// A wait that outlasts the usual interval of a store's background flushes.
 const BACKGROUND: Nanos = Nanos::from_millis(1500);
 
 pub(super) const AFTER_ACKNOWLEDGEMENT: Sequence = Sequence {
@@ -20,7 +20,7 @@ pub(super) const AFTER_ACKNOWLEDGEMENT: Sequence = Sequence {
     build: after_acknowledgement,
 };
 
-/// A disk error, more writes, and a crash. Errors cost little, so several precede one restart.
+/// A disk error, more writes, and a crash. Disk errors are cheap to inject, so several precede one restart.
 pub(super) const DISK_ERROR: Sequence = Sequence {
     name: "disk errors and a crash",
     rounds: 2,
@@ -55,7 +55,7 @@ fn after_acknowledgement(builder: &mut Builder<'_>) {
 fn disk_error(builder: &mut Builder<'_>) {
     let error = next_disk_error(builder);
     let mut victim = if builder.one_in(2) { LEADER } else { ONE };
-    // A node may exit at each error, which costs more in a cluster.
+    // A node may exit at each disk error, and a restart costs more in a cluster, so a cluster gets fewer errors.
     let most = if builder.faults.replicas.len() > 1 { 3 } else { 8 };
     for _ in 0..builder.rng.within(1..=most) {
         builder.hit(&error, victim, all(), FAULTY);
@@ -64,11 +64,11 @@ fn disk_error(builder: &mut Builder<'_>) {
         builder.end(FAULTY);
         builder.await_listening(only(FAULTY));
         if builder.one_in(3) {
-            // Another write might repair the damage, while a retry in the background may hide it.
+            // Wait instead of writing: a write might repair the damage, whereas a background retry may mask it.
             builder.wait(BACKGROUND);
             continue;
         }
-        // A store may refuse all writes until its restart.
+        // This wait is optional, because a store may rightly refuse all writes until it restarts.
         let (key, time) = (builder.hot_key(), builder.workload.policy.timeouts.operation);
         builder.probe(&all(), time, |it, _| it.write(&key));
         builder.await_at_most(Condition::Writes(1), all(), time);
@@ -97,7 +97,7 @@ fn provoke_error(builder: &mut Builder<'_>) {
     builder.work(operations, all());
 }
 
-/// The kinds take turns, so that a short campaign has each.
+/// Cycles through the kinds of disk error, so that even a short campaign injects each kind.
 fn next_disk_error(builder: &mut Builder<'_>) -> Fault {
     builder.faults.disk_errors.rotate_left(1);
     builder.faults.disk_errors[0].clone()
@@ -118,7 +118,7 @@ fn during_recovery(builder: &mut Builder<'_>) {
     let is_disk_error = !builder.faults.disk_errors.is_empty() && !builder.one_in(3);
     let second = if is_disk_error { next_disk_error(builder) } else { crash };
     let key = builder.hot_key();
-    // The port divides the recovery: most servers read their files before they open it, and join the others after.
+    // Inject before or after the port opens: most servers read their files before that, and join their peers after.
     let is_early = builder.one_in(2);
     let progress = |builder: &mut Builder<'_>, time| {
         if is_early {
@@ -145,7 +145,7 @@ fn during_recovery(builder: &mut Builder<'_>) {
     read_after_restart(builder);
 }
 
-/// Crashes this node or all.
+/// Crashes `victim` or all nodes, restarts them, and reads the latest writes back.
 fn crash_and_read(builder: &mut Builder<'_>, victim: NodeRef) {
     match (builder.faults.crash(), builder.faults.crash_of_all()) {
         (one, Some(of_all)) if one.is_none() || !builder.one_in(3) => {

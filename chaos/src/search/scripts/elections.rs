@@ -9,10 +9,10 @@ use crate::world::WorldKind;
 use chaos_node::Nanos;
 
 const OLD: &str = "old";
-/// An idle cluster takes little CPU time to get this far in an exact run.
+/// The wait for a new leader in deterministic mode, where an idle cluster gets this far in little CPU time.
 const LONGEST_LEASE: Nanos = Nanos::from_secs(330);
 
-/// Churn: each leader is absent until another node leads, however long its lease is, and then returns.
+/// Deposes leaders: each stays unreachable until another node leads, however long its lease is, and then returns.
 pub(super) fn build(builder: &mut Builder<'_>, world: WorldKind, turn: u64) {
     let least = if world.is_deterministic() { LONGEST_LEASE } else { Nanos::ZERO };
     builder.reaction = builder.reaction.max(least);
@@ -37,7 +37,8 @@ pub(super) fn build(builder: &mut Builder<'_>, world: WorldKind, turn: u64) {
     }
 }
 
-/// Without requests, only an election makes nodes work. So the role first stays away until its leases have expired.
+/// Injects a fault at an I/O point. Without clients only an election causes I/O, so nodes first stay down until their
+/// leases expire.
 pub(super) fn at_point(builder: &mut Builder<'_>, episode: &Episode, watch: &Watch) {
     let outage = long_outage(builder.workload, episode.lasts);
     let may_hit_all = builder.faults.crash_of_all().is_some();
@@ -47,7 +48,7 @@ pub(super) fn at_point(builder: &mut Builder<'_>, episode: &Episode, watch: &Wat
         None => {}
     }
     builder.wait(outage);
-    // The fault hits only the one that reaches the point first.
+    // Even if all nodes are watched, the fault hits only the first node that reaches the I/O point.
     let victims = if may_hit_all && watch.peer.is_none() { NodeSpec::All } else { NodeSpec::One };
     let on = builder.replica(NodeRef::Spec(victims), all());
     let of = match watch.peer {

@@ -1,4 +1,4 @@
-//! The script of a run with several episodes, each with one fault and a check of health after it.
+//! Scripts with several episodes, each of which injects one fault and then checks the cluster's health.
 //!
 //! The script ends at a check that fails, so no later restart repairs the damage before the run is checked.
 
@@ -14,18 +14,18 @@ use crate::search::state::State;
 use crate::workload::{Workload, draw};
 use chaos_node::{Nanos, NodeId, Rng};
 
-/// More than the connections of a usual pool.
+/// The number of clients in a saturating load, which exceeds the size of a usual connection pool.
 const SATURATING_CLIENTS: u16 = 32;
-/// Between two operations of a light load.
+/// The time between two operations of a light load.
 const LIGHT_GAP: Nanos = Nanos::from_secs(1);
-/// Under the usual load, the time between two operations grows to this fraction of the fault's length so far.
+/// During a fault, the gap between two operations grows to the fault's age divided by this.
 const SLOWDOWN: u64 = 12;
-/// The writes that a replica misses, or that are to cause a compaction.
+/// The number of writes that make a stopped replica fall behind, or that should cause a compaction.
 const SOME_WRITES: u64 = 96;
-/// A node without clients may never listen.
+/// The longest wait for a restarted node to listen. A node without clients may never open a port.
 const LONGEST_START: Nanos = Nanos::from_secs(10);
 
-/// In real time, only a run of its own outwaits a longer window of `may_lose`.
+/// In real time, a `may_lose` window longer than this is waited out only in a dedicated run.
 const LONGEST_REAL_WINDOW: Nanos = Nanos::from_secs(5);
 
 const CRASHED: &str = "crashed";
@@ -38,7 +38,7 @@ pub(in crate::search) fn plan(state: &State, episodes: &[Episode], seed: u64) ->
         workload.cold_keys = COLD_KEYS[usize::from(episodes.len() > 2)];
     }
     if load == Load::Saturated {
-        // Each client program is a process with a pool of its own.
+        // A client program gets fewer clients, because each is a process with its own connection pool.
         let clients =
             if workload.target.has_client_program() { CHURN_CLIENTS } else { SATURATING_CLIENTS };
         workload.clients = workload.clients.max(clients);
@@ -76,14 +76,14 @@ pub(in crate::search) fn plan(state: &State, episodes: &[Episode], seed: u64) ->
 pub(super) struct Run<'a> {
     pub builder: Builder<'a>,
     load: Load,
-    /// What the next episode has to store first.
+    /// The data to store before the next fault.
     data: Data,
-    /// That of `may_lose`, if a run can outwait it.
+    /// The time for which `may_lose` lets a write stay unsaved. `None` if it is unset, or too long to wait out.
     window: Option<Nanos>,
 }
 
 impl<'a> Run<'a> {
-    /// A run under the usual conditions, whose faults are for this role.
+    /// A script builder with the usual load and data, whose faults target the nodes of `role`.
     pub fn new(state: &State, workload: &'a Workload, role: NodeId, seed: u64) -> Option<Run<'a>> {
         let faults =
             Faults::sample(workload, state.world, role, &mut Rng::stream(seed, "episodes"));
@@ -142,7 +142,7 @@ impl<'a> Run<'a> {
             }
             Data::Aged(time) => {
                 self.builder.wait(time);
-                // The fault could repair what idleness has broken.
+                // Check the cluster before the fault, because a restart could repair what the idle time has broken.
                 self.builder.await_service(&at);
             }
             Data::Tiny | Data::Empty | Data::Long => {}
@@ -151,7 +151,7 @@ impl<'a> Run<'a> {
 
     fn outage(&mut self, episode: &Episode) {
         let (data, is_disk) = (std::mem::take(&mut self.data), is_disk_error(&episode.fault));
-        // A follower misses the writes, so that it needs a snapshot. A full disk has to refuse some.
+        // Write during the fault, so that a follower needs a snapshot afterwards, or a full disk refuses writes.
         let may_lag = episode.victim == Victim::Follower && self.builder.faults.spare() > 0;
         let writes_meanwhile =
             matches!(data, Data::Writes(_) | Data::Megabytes(_)) && (may_lag || is_disk);
@@ -184,7 +184,7 @@ impl<'a> Run<'a> {
         self.builder.end(VICTIM);
     }
 
-    /// The crash before a restart. Makes `victim` name that node, and returns false if the workload has no such fault.
+    /// Crashes a node, to test a fault during its restart, and points `victim` at it. False if crashes are ruled out.
     fn crash_first(&mut self, victim: &mut NodeRef) -> bool {
         let Some(crash) = self.builder.faults.kill().or_else(|| self.builder.faults.crash()) else {
             return false;
@@ -194,7 +194,7 @@ impl<'a> Run<'a> {
             let writes = self.writes(SOME_WRITES);
             self.builder.work(writes, except(&[CRASHED]));
         } else if self.builder.workload.nodes > 1 && self.load != Load::Idle {
-            // Its peers notice the crash when they use their connections.
+            // Send requests, because peers notice the crash only when they use their connections.
             let operations = self.concurrent_operations(self.builder.workload.clients.into());
             self.builder.load(operations, all());
             self.builder.wait(self.builder.workload.policy.timeouts.attempt);
@@ -205,7 +205,7 @@ impl<'a> Run<'a> {
         true
     }
 
-    /// Most servers read their files before they open their port, and join their peers after.
+    /// Delays a fault into a restart. Most servers read their files before they open their port, and join peers after.
     fn await_moment(&mut self, episode: &Episode) {
         let within = match episode.situation.moment {
             Moment::Recovery => self.builder.workload.oracle.recovery.min(LONGEST_START),
@@ -215,12 +215,12 @@ impl<'a> Run<'a> {
         self.builder.await_at_most(Condition::Listening, only(CRASHED), within);
     }
 
-    /// Sends the operations of the setting for as long as the fault lasts.
+    /// Sends the run's client load for as long as the fault lasts.
     fn keep_up_load(&mut self, episode: &Episode) {
         let (workload, load) = (self.builder.workload, self.load);
         let clients = u64::from(workload.clients);
         let (mut operations, lasts) = match load {
-            // The fault has no effect without a request.
+            // This fault leaves the node reachable, so it has no effect without a request.
             Load::Light if !episode.fault.silences() => {
                 (self.builder.lasting_writes(2), episode.lasts + LIGHT_GAP)
             }
@@ -250,9 +250,9 @@ impl<'a> Run<'a> {
         }
     }
 
-    /// If the node reaches no point, the fault follows the last write.
+    /// Injects the fault when a node reaches the I/O point in `watch`, or after the last write if no node does.
     fn at_point(&mut self, episode: &Episode, watch: &Watch) {
-        // A restart leads to the rare points of a follower, and to those of the clients of a service.
+        // Rare I/O points of a follower, or of a service's clients, are often reached only after a restart.
         let watches_follower = watch.peer == Some(Victim::Follower);
         let mut node = reference(if watches_follower { Victim::Follower } else { episode.victim });
         let restarts = episode.situation.moment.follows_crash() && self.crash_first(&mut node);
@@ -278,7 +278,7 @@ impl<'a> Run<'a> {
         self.builder.end(VICTIM);
     }
 
-    /// Demands service before any crash of its own, because a restart repairs a node that hangs or no longer saves.
+    /// Checks that the cluster serves before crashing the victim, because a restart would repair a node that hangs.
     fn check_health(&mut self, episode: &Episode) {
         let is_disk_error = is_disk_error(&episode.fault);
         let crash = episode.crash.as_ref().filter(|_| {
@@ -294,7 +294,7 @@ impl<'a> Run<'a> {
         }
     }
 
-    /// Only a restart shows whether a node has saved what it acknowledged during a fault, and after it.
+    /// Writes, and then crashes a node. Only a restart shows whether the node has persisted what it acknowledged.
     pub fn crash_after_writes(&mut self, crash: &Fault, on: Option<Selection>) {
         let writes = self.builder.lasting_writes(2);
         self.builder.work(writes, all());
@@ -307,11 +307,11 @@ impl<'a> Run<'a> {
         self.demand_service(&only(VICTIM));
     }
 
-    /// The cluster must serve, and these nodes must respond and return the latest writes.
+    /// Adds a health check: the cluster must serve, and the nodes `at` must respond and return the latest writes.
     pub fn demand_service(&mut self, at: &Selection) {
         let key = self.builder.hot_key();
         self.builder.load(Vec::new(), all());
-        // A stated deadline counts from the last fault. So a cluster that misses it ends the script, and gets no further fault.
+        // A recovery deadline counts from the last fault, so a cluster that misses it must get no further fault.
         let workload = self.builder.workload;
         let within = match workload.overtime {
             Some(overtime) if overtime.has_deadline => {
@@ -328,7 +328,7 @@ impl<'a> Run<'a> {
         self.builder.await_with_writes(Condition::Writes(1), &key, &all());
     }
 
-    /// The first, the last and a few between them are not overwritten.
+    /// Samples `count` writes. The first, the last and a few between go to keys that are not overwritten.
     pub fn writes(&mut self, count: u64) -> Vec<PlannedOperation> {
         let mut writes = Vec::new();
         for index in 0..count {
@@ -342,7 +342,7 @@ impl<'a> Run<'a> {
         writes
     }
 
-    /// Saturating clients mostly read, because the time of a check grows exponentially with concurrent writes.
+    /// Samples operations. A saturating load mostly reads, because checking is exponential in concurrent writes.
     fn concurrent_operations(&mut self, count: u64) -> Vec<PlannedOperation> {
         let mut operations = Vec::new();
         for _ in 0..count {

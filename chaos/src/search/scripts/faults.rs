@@ -1,7 +1,7 @@
-//! The faults of one run with sequences, by the purpose that they serve.
+//! The faults that one generated script may use, grouped by their purpose: crash, outage, disk error or slowdown.
 //!
-//! A run has one kind of crash (swarm testing). So a system that fails after every power cut still has runs
-//! that show its other bugs.
+//! A run has only one kind of crash, kill or power cut (swarm testing). So a system that fails after every power cut
+//! still has runs that show its other bugs.
 
 use crate::faults::disk::DiskTrouble::{Broken, Full, Slow, Unreadable};
 use crate::faults::vanish::Vanish;
@@ -14,9 +14,9 @@ use crate::world::{Storage, WorldKind};
 use chaos_node::{NodeId, Rng};
 
 pub(super) struct Faults {
-    /// The nodes that sequences aim at: all, or those of one role.
+    /// The nodes that the script injects faults into: all nodes, or those of one role.
     pub(super) replicas: Vec<NodeId>,
-    /// All that may hit any one of them, and all that may hit all nodes at once.
+    /// `of_any` has the faults that may hit any single replica, and `of_all` those that may hit all nodes at once.
     of_any: Vec<Fault>,
     of_all: Vec<Fault>,
     /// The kind of the run's crashes.
@@ -24,14 +24,14 @@ pub(super) struct Faults {
     /// Whether outages may be crashes. A node that keeps running costs no restart, and still believes that it leads.
     pub(super) has_restarts: bool,
     pub(super) disk_errors: Vec<Fault>,
-    /// It takes the place of some kills that last until the peers have reacted.
+    /// A kill that also removes the node's host name. It replaces some of the kills that last until a failover.
     pub(super) vanish: Option<Fault>,
-    /// Those that widen windows without taking a node down. They have their own victims.
+    /// Faults such as slow links, which widen race windows without taking a node down. They choose their own victims.
     pub(super) mild: Vec<Fault>,
 }
 
 impl Faults {
-    /// For the role of the node `first`.
+    /// Samples the faults of one run, for the nodes that have the same role as `first`.
     pub(super) fn sample(
         workload: &Workload,
         world: WorldKind,
@@ -83,7 +83,7 @@ impl Faults {
             all.find(|it| matches!(it, Fault::PowerCut(_))).map(Fault::kind).or(self.crash);
     }
 
-    /// Makes any one replica unreachable for the others.
+    /// Samples a fault that makes one replica unreachable. `None` if there is only one replica.
     pub(super) fn outage(&self, rng: &mut Rng) -> Option<Fault> {
         if self.replicas.len() == 1 {
             return None;
@@ -94,7 +94,7 @@ impl Faults {
         Some(self.sometimes_vanishing(outage, rng))
     }
 
-    /// Replaces half of the kills by `vanish`. That is no candidate of its own, so that it makes crashes no more frequent.
+    /// Replaces half of the kills by `vanish`. Sampling `vanish` separately would make crashes more frequent.
     fn sometimes_vanishing(&self, outage: Fault, rng: &mut Rng) -> Fault {
         match (&outage, &self.vanish) {
             (Fault::Kill(_), Some(vanish)) if rng.below(2) == 0 => vanish.clone(),
@@ -110,17 +110,17 @@ impl Faults {
         self.of_any.iter().find(|fault| matches!(fault, Fault::Pause(_))).cloned()
     }
 
-    /// The outage that takes peers longest to notice.
+    /// The fault that peers take longest to notice: a partition if allowed, or else a pause, or else a crash.
     pub(super) fn silence(&self) -> Option<Fault> {
         self.isolation().or_else(|| self.pause()).or_else(|| self.outage(&mut Rng::new(0)))
     }
 
-    /// Mostly a partition, in which the old leader goes on accepting writes.
+    /// Samples a fault that deposes a leader. It is mostly a partition, in which the old leader still accepts writes.
     pub(super) fn deposition(&self, rng: &mut Rng) -> Option<Fault> {
         if rng.below(2) == 0 { self.silence() } else { self.outage(rng) }
     }
 
-    /// Kills any one replica. Power cuts alternate with kills, which leave them unflushed data to lose.
+    /// Samples a crash of one replica. Kills are mixed in, because they leave unflushed data for a power cut to lose.
     pub(super) fn any_crash(&self, rng: &mut Rng) -> Option<Fault> {
         if rng.below(2) == 0 { self.kill().or_else(|| self.crash()) } else { self.crash() }
     }
@@ -129,7 +129,7 @@ impl Faults {
         self.outage(&mut Rng::new(0)).is_some()
     }
 
-    /// Kills any one replica.
+    /// This run's kind of crash, kill or power cut, for a single replica.
     pub(super) fn crash(&self) -> Option<Fault> {
         self.of_any.iter().find(|it| Some(it.kind()) == self.crash).cloned()
     }
@@ -142,12 +142,12 @@ impl Faults {
         self.crash.is_some()
     }
 
-    /// The plain kill of any one replica, as a drill has it.
+    /// A plain kill of a single replica, whichever kind of crash this run has.
     pub(super) fn kill(&self) -> Option<Fault> {
         self.of_any.iter().find(|fault| matches!(fault, Fault::Kill(_))).cloned()
     }
 
-    /// How many replicas may be missing from a majority.
+    /// How many replicas may be down while a majority remains.
     pub(super) fn spare(&self) -> usize {
         (self.replicas.len() - 1) / 2
     }

@@ -1,11 +1,11 @@
-//! The scripts that generators write. They wait for the reactions of the system.
+//! Generates fault scripts, whose steps wait for the system to react.
 //!
-//! A timetable cannot know how long a failover or a restart takes, so it mostly ends a fault too early, or overwrites
-//! the damage before anybody reads it. A [script](crate::plan::script) consists of *episodes*, each of which ends its own
-//! faults. [`churn`], [`crash_loop`] and [`outages`] have runs of their own. A run of *fault sequences* takes the next one of
-//! [`DECK`], repeats it a few times, and ends with another.
+//! A fixed schedule cannot know how long a failover or a restart takes, so it mostly ends a fault too early, or
+//! overwrites the damage before anybody reads it. A [script](crate::plan::script) consists of *episodes*: sections that
+//! each heal their own faults. [`churn`], [`crash_loop`] and [`outages`] have runs of their own. Any other run repeats
+//! one fault sequence of [`DECK`] a few times, and ends with another.
 //!
-//! These scripts demand nothing. If a reaction does not come, the script ends, and the run is checked like any other.
+//! The waits of these scripts are not assertions. If one times out, the script ends, and the run is checked as usual.
 
 pub(super) mod actions;
 mod builder;
@@ -31,7 +31,7 @@ use faults::Faults;
 /// The random stream of these scripts. Seeds that `chaos-regressions.txt` has saved depend on its name.
 const STREAM: &str = "patterns";
 
-/// Operations wait at deposed leaders, and each occupies a client.
+/// The minimum number of clients while leaders are deposed: each operation stuck at an old leader blocks a client.
 const CHURN_CLIENTS: u16 = 12;
 
 const COLD_KEYS: [u16; 3] = [20, 40, 60];
@@ -46,10 +46,10 @@ pub(super) const DECK: [&Sequence; 5] = [
 
 pub(super) struct Sequence {
     name: &'static str,
-    /// How often a run repeats it. Those that restart no node are cheap.
+    /// How often a run repeats this fault sequence. Sequences that restart no node are cheap, and get more rounds.
     rounds: u64,
     is_possible: fn(&Faults) -> bool,
-    /// Adds its steps. It starts under load, and ends all of its faults.
+    /// Appends the steps of the sequence. They start under client load, and must heal every fault that they inject.
     build: fn(&mut Builder<'_>),
 }
 
@@ -57,14 +57,14 @@ pub(super) struct Sequence {
 pub(super) enum Family {
     Churn,
     CrashLoop,
-    /// The other sequences, in turn.
+    /// The fault sequences in `DECK`, one after the other.
     Deck,
 }
 
 pub(super) struct Scripts<'a> {
     pub workload: &'a Workload,
     pub world: WorldKind,
-    /// For crash loops: classes of points on files, each with its role and its count.
+    /// The I/O points on files for crash loops, each with its node role and how often a run reached it.
     pub points: &'a [(NodeId, IoPoint, u64)],
 }
 
@@ -93,14 +93,14 @@ pub(super) fn reports_leaders(workload: &Workload) -> bool {
     }
 }
 
-/// The faults for one role that suits these sequences. Each node is equally likely to be among their victims.
+/// Picks a node role that suits this family of scripts, weighted by its number of nodes, and samples its faults.
 fn sample(workload: &Workload, world: WorldKind, family: Family, rng: &mut Rng) -> Option<Faults> {
     let mut nodes: Vec<NodeId> = (1..=workload.nodes).map(NodeId).collect();
     rng.shuffle(&mut nodes);
     let mut all = nodes.into_iter().map(|node| Faults::sample(workload, world, node, rng));
     all.find(|faults| match family {
         Family::Churn if workload.target.is_election() => faults.has_outage(),
-        // Among other services, replicas without a leader are mostly stateless.
+        // In a system of several services, replicas that report no leader are mostly stateless and never fail over.
         Family::Churn => {
             let are_all = faults.replicas.len() == usize::from(workload.nodes);
             let has_log = workload.oracle.checks.contains(&Property::STATE_MACHINE_SAFETY);
@@ -122,7 +122,7 @@ fn possible(faults: &Faults) -> Vec<&'static Sequence> {
     DECK.into_iter().filter(|sequence| (sequence.is_possible)(faults)).collect()
 }
 
-/// The plans with sequences for the simulator by their seeds, outside a campaign.
+/// A function from a seed to a simulator plan with fault sequences, for use outside a campaign.
 pub(crate) fn simulated(workload: &Workload) -> Option<impl Fn(u64) -> Option<Plan>> {
     Family::Deck.applies(workload, WorldKind::Sim).then_some(move |seed: u64| {
         let sequences = Scripts { workload, world: WorldKind::Sim, points: &[] };
@@ -150,7 +150,7 @@ impl Scripts<'_> {
         self.deck(&workload, turn + 1, seed, rng)
     }
 
-    /// The first runs are short, so that a slow system soon gets other sequences. So are those in which waiting takes time.
+    /// The number of script sections in a run. Early and real-time runs are short, so that other scripts get a turn.
     fn episodes(&self, turn: u64) -> u64 {
         if self.world.is_deterministic() { (turn + 2).min(4) } else { (turn + 1).min(2) }
     }
@@ -169,7 +169,7 @@ impl Scripts<'_> {
         Some(builder.finish(seed))
     }
 
-    /// None if no node has written a file so far.
+    /// A plan that crashes one node again and again at I/O points. `None` if no run has seen a node write a file yet.
     fn crash_loop(&self, workload: &Workload, turn: u64, seed: u64, rng: &mut Rng) -> Option<Plan> {
         let role = rng.pick(self.points)?.0;
         let own = self.points.iter().filter(|(other, ..)| *other == role);
@@ -183,15 +183,15 @@ impl Scripts<'_> {
         Some(builder.finish(seed))
     }
 
-    /// Repeats a sequence, and ends with another.
+    /// A plan that repeats one fault sequence, and ends with a randomly chosen sequence.
     fn deck(&self, workload: &Workload, turn: u64, seed: u64, rng: &mut Rng) -> Option<Plan> {
         let mut faults = sample(workload, self.world, Family::Deck, rng)?;
         let deck = possible(&faults);
         let own = deck[turn as usize % deck.len()];
         if turn < deck.len() as u64 {
-            // A restart may cost more than all else in a run, and a short campaign should get far.
+            // On the first pass through the sequences, avoid restarts, which can dominate a run's cost.
             faults.has_restarts = false;
-            // Only a power cut can lose what was just written, so this sequence has it first.
+            // Only a power cut can lose what was just written, so prefer it to a kill on this first pass.
             if own.name == crashes::AFTER_ACKNOWLEDGEMENT.name {
                 faults.prefer_power_cut();
             }
@@ -200,7 +200,7 @@ impl Scripts<'_> {
         let mut sequences = vec![own; own.rounds as usize];
         let is_failover = own.name == replicas::FAILOVER.name;
         if is_failover {
-            // This one hands the lead back.
+            // The catch-up sequence makes the first leader lead again.
             sequences.insert(2, &replicas::CATCH_UP);
         }
         sequences.push(rng.pick(&possible(&builder.faults))?);

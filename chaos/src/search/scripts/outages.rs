@@ -1,6 +1,6 @@
 //! Independent outages: each victim gets a fault with its own start and its own length, of any order of magnitude.
 //!
-//! So nodes return at different times, outages overlap, and some of them span a timer. The steps know no role or leader.
+//! So nodes return at different times, outages overlap, and some outlast a timeout. The steps ignore who leads.
 
 use super::builder::all;
 use super::episodes::Run;
@@ -22,7 +22,7 @@ const LONGEST: Nanos = Nanos::from_secs(120);
 pub(in crate::search) fn candidates(state: &State) -> Vec<&ListedFault> {
     let suits =
         |fault: &&ListedFault| fault.is_long && !fault.is_spaced && fault.victim == Victim::Leader;
-    // The amounts already have the outages of a single node.
+    // The generator `amounts` already tests long outages of a single-node system.
     let is_possible = state.workload.nodes > 1
         && limits::of_minutes(&state.workload, state.world).is_none()
         && (state.workload.target.is_election() || limits::of_episodes(&state.workload).is_none())
@@ -65,7 +65,7 @@ pub(in crate::search) fn plan(state: &State, seed: u64) -> Option<Plan> {
     Some(run.builder.finish(seed))
 }
 
-/// The starts of a round with their faults, and the ends, in order of time. Half of the rounds have one victim.
+/// Samples one round of outages, as their starts (with a fault) and ends (`None`) by time. Half have one victim.
 fn edges(
     faults: &[&ListedFault],
     may_kill_all: bool,

@@ -1,4 +1,4 @@
-//! The sequences in which some replicas must do without another.
+//! Fault sequences in which one replica is unreachable, and the others must serve without it.
 
 use super::Sequence;
 use super::builder::{Builder, LEADER, ONE, all, leader, only};
@@ -12,7 +12,7 @@ const OLD: &str = "old";
 const BEHIND: &str = "behind";
 const SECOND: &str = "second";
 
-/// The leader is silent until it is replaced, and then gets reads and writes.
+/// The leader is unreachable until it is replaced, and then receives reads and writes.
 pub(super) const FAILOVER: Sequence =
     Sequence { name: "failover", rounds: 5, is_possible: Faults::has_outage, build: failover };
 
@@ -25,13 +25,13 @@ fn failover(builder: &mut Builder<'_>) {
     let (others, key) = (except(&[OLD]), builder.hot_key());
     let is_isolated = matches!(outage, Fault::Partition(_));
     if matches!(outage, Fault::Pause(_)) && builder.one_in(2) {
-        // Then no request is under way, and each client keeps a connection to the leader.
+        // After these reads no request is in flight, and each client keeps a connection to the leader.
         let reads = read_by_each(builder, &key);
         builder.work(reads, leader());
     }
     builder.hit(&outage, LEADER, all(), OLD);
     if is_isolated {
-        // Its log gets entries that the next leader lacks.
+        // The isolated leader appends entries that the next leader lacks.
         let count = builder.rng.within(1..=3);
         let writes = builder.lasting_writes(count);
         send_to_old(builder, writes);
@@ -41,7 +41,7 @@ fn failover(builder: &mut Builder<'_>) {
     }
     builder.await_with_writes(Condition::Leader, &key, &others);
     if builder.one_in(5) {
-        // The next fault finds a leader that has committed little or nothing.
+        // Skip the recovery, so that the next fault hits a leader that has committed little or nothing.
         let time = builder.up_to(50);
         builder.wait(time);
         builder.end(OLD);
@@ -50,14 +50,14 @@ fn failover(builder: &mut Builder<'_>) {
     }
     builder.await_with_writes(Condition::Writes(1), &key, &others);
     if is_isolated {
-        // It may be about to notice.
+        // Ask the isolated leader at once, because it may soon notice that it was deposed.
         ask_old(builder, &key);
     }
     let count = builder.rng.within(2..=16);
     let operations = builder.mixed(count);
     builder.work(operations, others);
     if matches!(outage, Fault::Pause(_)) {
-        // It finds these requests before it hears of its successor.
+        // When the paused leader resumes, it finds these requests before it hears of its successor.
         ask_old(builder, &key);
     }
     builder.end(OLD);
@@ -71,15 +71,15 @@ fn read_by_each(builder: &mut Builder<'_>, key: &Value) -> Vec<PlannedOperation>
 
 fn ask_old(builder: &mut Builder<'_>, key: &Value) {
     let mut operations = read_by_each(builder, key);
-    // It may acknowledge this write when it learns of another one at the same place of its log.
+    // The old leader may wrongly acknowledge this write when it learns of another entry at the same log index.
     let patient = builder.may_be_patient();
     operations.insert(1, PlannedOperation { patient, ..builder.lasting_writes(1).remove(0) });
     send_to_old(builder, operations);
 }
 
-/// It does not wait for responses, which may never come.
+/// Sends operations to the deposed leader, and waits only briefly, because it may never respond.
 fn send_to_old(builder: &mut Builder<'_>, mut operations: Vec<PlannedOperation>) {
-    // The majority gets no requests meanwhile, which must not look like an outage.
+    // Keep this short: the majority gets no requests meanwhile, which must not look like an outage.
     let time = (builder.workload.policy.timeouts.attempt / 3).min(Nanos::from_millis(200));
     let most = time / 2 / operations.len() as u64;
     for operation in &mut operations {
@@ -108,7 +108,8 @@ fn disturb_election(builder: &mut Builder<'_>) {
     builder.end(SECOND);
 }
 
-/// After a failover among three replicas, only the first leader has all writes in the end, so it must lead again.
+/// Lets a follower fall behind, and then makes it part of the only majority. After a failover among three replicas,
+/// only the first leader then has all writes, so it must lead again.
 fn catch_up(builder: &mut Builder<'_>) {
     let Some(outage) = builder.faults.outage(&mut builder.rng) else { return };
     let crash = if builder.one_in(3) { builder.faults.crash() } else { None };
@@ -116,7 +117,7 @@ fn catch_up(builder: &mut Builder<'_>) {
     builder.hit(crash.as_ref().unwrap_or(&outage), NodeRef::Follower, among, BEHIND);
     let (others, key) = (except(&[BEHIND]), builder.hot_key());
     builder.await_with_writes(Condition::Writes(1), &key, &others);
-    // Far enough for a snapshot, in some runs.
+    // In some runs, the follower misses enough writes to need a snapshot.
     let count = 8 << builder.rng.within(0..=5);
     let mut operations = builder.mixed(count / 4);
     operations.extend((count / 4..count).map(|_| builder.write(&key)));
@@ -131,7 +132,7 @@ fn catch_up(builder: &mut Builder<'_>) {
     needs(builder, &outage, BEHIND);
 }
 
-/// Leaves only a majority with the node of this name, or only that node of two.
+/// Takes down replicas until the only majority includes the victim of the fault `name`, or that node is alone.
 pub(super) fn needs(builder: &mut Builder<'_>, outage: &Fault, name: &str) {
     let mut names = vec![name.to_owned()];
     let victim = if builder.one_in(4) { ONE } else { LEADER };
@@ -142,7 +143,7 @@ pub(super) fn needs(builder: &mut Builder<'_>, outage: &Fault, name: &str) {
     }
     let key = builder.hot_key();
     if builder.faults.spare() > 0 && builder.one_in(3) {
-        // Before it has caught up, its majority loses the new leader and regains another node.
+        // Before the lagging node has caught up, take down the new leader, and bring another node back.
         let left = except(&names[1..]);
         builder.await_with_writes(Condition::Leader, &key, &left);
         builder.hit(outage, LEADER, except(&names), "successor");
@@ -166,19 +167,19 @@ pub(super) fn needs(builder: &mut Builder<'_>, outage: &Fault, name: &str) {
     builder.await_listening(all());
 }
 
-/// The control of a drill that the workload has not asked for: the same deaths, reads and write, before other faults.
-/// A cluster that passes it must pass the drill too, and any other gets none.
+/// Early in the run, kills a minority and tests reads and a write. If the cluster serves, it must pass the same test
+/// (the drill) after all other faults. If not, the drill is skipped, because the workload has not asked for it.
 pub(super) fn prepare_drill(builder: &mut Builder<'_>) {
     let workload = builder.workload;
     let is_used = |f| workload.operations.iter().any(|(it, weight)| it.f == f && *weight > 0);
     let is_open = workload.drill.is_none() && !workload.tour && workload.profile.spare.is_none();
-    // A deadline for the recovery says nothing about the time of a failover.
+    // Skip the test if the workload sets a recovery deadline, which says nothing about how long a failover may take.
     let can_wait = workload.overtime.is_some_and(|it| !it.has_deadline);
     let asks_each_node =
         workload.read.own_state || workload.oracle.checks.contains(&Property::EVENTUAL);
     let is_suitable = is_open
         && can_wait
-        // A drill leaves nodes dead.
+        // The test leaves nodes dead, which would violate `health`.
         && !workload.oracle.checks.contains(&Property::HEALTH)
         && !asks_each_node
         && is_used(workload.read.f)

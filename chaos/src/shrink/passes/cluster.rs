@@ -29,7 +29,7 @@ fn fewer_nodes(plan: &Plan) -> Vec<Plan> {
     (1..plan.nodes).step_by(2).map(|nodes| of(plan, nodes)).collect()
 }
 
-/// The plan with fewer nodes. Names of removed nodes are replaced, and faults without victims are removed.
+/// The plan with fewer nodes. References to removed nodes go to remaining nodes, and impossible faults are dropped.
 fn of(plan: &Plan, nodes: u16) -> Plan {
     let named = |node: NodeId| NodeId((node.0 - 1) % nodes + 1);
     let mut plan = Plan { nodes, ..plan.clone() };

@@ -1,7 +1,7 @@
-//! Shrinks a plan with episodes to those that it needs, and then to a timetable.
+//! Removes episodes (script sections that each heal their own faults), and then turns the script into a fixed schedule.
 //!
-//! An episode still works when those before it are gone, because it waits for the system. So whole episodes go first.
-//! The timetable of what is left is short, and likely to fail too. If it does not, the steps stay.
+//! An episode waits for the system, so it still works when earlier episodes are gone. The fixed schedule of the
+//! remaining episodes is short, and likely to fail too. If it passes, the plan keeps its script.
 
 use super::Shrinker;
 use crate::plan::script::{Act, ScriptStep};
@@ -10,7 +10,7 @@ use crate::search::episodes_begun;
 use crate::shrink::failed::Failed;
 use crate::shrink::shrinker::SCHEDULES;
 
-/// A timetable names its victims, so without one election the later faults hit the wrong nodes. Longer runs keep their steps.
+/// A run with more faults keeps its script: in a fixed schedule, one changed election misdirects later faults.
 const MOST_FAULTS: usize = 20;
 
 pub(super) fn remove(shrinker: &mut Shrinker<'_>) {
@@ -18,7 +18,7 @@ pub(super) fn remove(shrinker: &mut Shrinker<'_>) {
         let timetable = shrinker.plan.as_executed(&shrinker.failed.execution);
         let attempts = if timetable.faults().len() <= MOST_FAULTS { SCHEDULES } else { 0 };
         let plans = fewer(&shrinker.plan, &shrinker.failed);
-        // After the first two, a candidate costs about as much as it can save.
+        // Only the first two candidates save much more than they cost, so try the others after the fixed schedule.
         let (likely, rest) = plans.split_at(plans.len().min(2));
         if shrinker.first_of(likely).is_none()
             && shrinker.consider(1, attempts, &|_| timetable.clone()).is_none()
@@ -29,10 +29,10 @@ pub(super) fn remove(shrinker: &mut Shrinker<'_>) {
     }
 }
 
-/// Plans with fewer episodes: the last one or two before the violation, all up to it, each alone, and those without one.
+/// Plans with fewer script sections: the last one or two before the violation, all up to it, each alone, all but one.
 fn fewer(plan: &Plan, Failed { execution, evidence }: &Failed) -> Vec<Plan> {
     let begun = episodes_begun(execution, evidence.time);
-    // With the times that this execution has measured, the episode that measures them can go too.
+    // Substitute the measured failover time into all steps, so that the section that measures it can be removed too.
     let resolve =
         |step: &ScriptStep| ScriptStep::new(step.line, step.resolve(execution.faults.first()));
     let script: Vec<_> = plan.script().iter().map(resolve).collect();

@@ -1,7 +1,7 @@
 //! A short cut: the violation itself names the operations that matter.
 //!
-//! Delta debugging needs many trials to remove hundreds of operations. So the first
-//! candidates keep only the operations of the evidence, each at the time and the node at which it happened.
+//! Delta debugging needs many executions to remove hundreds of operations. So the first candidates keep only the
+//! operations that the checker's explanation names, each at the time and the node at which it happened.
 
 use super::Shrinker;
 use crate::plan::{ClientPlan, Plan};
@@ -36,7 +36,7 @@ fn candidates(plan: &Plan, Failed { execution, evidence }: &Failed) -> Vec<Plan>
         }
         plan.clone().with_clients(clients)
     };
-    // The evidence begins with a state, which the last acknowledged writes before it made.
+    // The checker's explanation starts from a state, so also keep the last acknowledged writes that produced it.
     let wrote = |at: &usize| {
         let operation = related[*at].operation;
         operation.ok().is_some()

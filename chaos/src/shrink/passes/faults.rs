@@ -8,14 +8,14 @@ use crate::plan::script::Act;
 use crate::plan::{Moment, Plan, PlannedFault};
 use chaos_property::Traced;
 
-/// Removes deaths from the drill, and faults.
+/// Removes faults, and parts of the run's final tests in which some nodes stay down (drill) or are cut off (tour).
 pub(super) fn remove(shrinker: &mut Shrinker<'_>) {
     shrinker.thin(Plan::drill, Plan::with_drill);
     shrinker.thin(Plan::tour, Plan::with_tour);
     shrinker.thin(Plan::faults, Plan::with_faults);
 }
 
-/// Makes each fault milder and shorter, without an event to wait for.
+/// Makes each fault milder and shorter, and replaces its trigger event by a fixed time.
 pub(super) fn simplify(shrinker: &mut Shrinker<'_>) {
     for index in 0..shrinker.plan.faults().len() {
         shrinker.fixpoint(&|plan| {
@@ -25,7 +25,7 @@ pub(super) fn simplify(shrinker: &mut Shrinker<'_>) {
     }
 }
 
-/// Lets power cuts damage fewer files, so that those which matter stand out.
+/// Makes power cuts damage fewer files, so that the files that matter stand out.
 pub(super) fn spare_files(shrinker: &mut Shrinker<'_>) {
     let is_damage = |traced: &&Traced| traced.observation.event() == UNSYNCED;
     while shrinker.failed.execution.trace.iter().filter(is_damage).count() > 1
@@ -33,7 +33,7 @@ pub(super) fn spare_files(shrinker: &mut Shrinker<'_>) {
     {}
 }
 
-/// The plan with one of its power cuts sparing more files, in each way.
+/// All variants of the plan in which one power cut leaves more files undamaged.
 fn sparing_more(plan: &Plan) -> Vec<Plan> {
     let cuts = plan.faults().iter().enumerate();
     let milder = cuts.filter_map(|(index, planned)| {
@@ -71,7 +71,7 @@ fn simpler(planned: &PlannedFault, nodes: u16) -> Vec<PlannedFault> {
         .into_iter()
         .map(|fault| PlannedFault { fault, ..planned.clone() })
         .collect();
-    // A point says more than the time that happens to hit it.
+    // Keep a trigger at an I/O point, which tells the reader more than a time that happens to hit that point.
     if !matches!(planned.when, Moment::Anytime | Moment::Point { .. } | Moment::Startup) {
         faults.push(PlannedFault { when: Moment::Anytime, ..planned.clone() });
     }

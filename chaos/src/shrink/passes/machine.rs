@@ -1,4 +1,5 @@
-//! Shrinks the machine of an exact run: first whole dimensions, then single events, then the date.
+//! Shrinks how a deterministic run varies its virtual machine: first whole dimensions (such as preemption or the
+//! clock), then single events, then the date.
 
 use super::{MAX_SCHEDULES, Shrinker};
 use crate::experiment::vary::{Fork, reschedule};
@@ -9,14 +10,14 @@ use crate::shrink::{have_same_words, reseeded};
 use crate::stack_trace::source_lines;
 use std::time::Duration;
 
-/// Any change can hide a failure that depends on random numbers, and would then seem to be its cause. So an ordinary
-/// machine is first tried with so many seeds.
+/// The number of seeds with which the unvaried machine is tried first. Any change can hide a failure that depends on
+/// random numbers, and the removed variation would then seem to be its cause.
 const SEEDS: usize = 10;
-/// One dimension may only move the run to where another one matters. So each is tried alone, with so many seeds or
-/// fractions of a second.
+/// The number of seeds or clock offsets with which each variation of the machine is tried alone. One variation may only
+/// have steered the run to where another variation matters.
 const ATTEMPTS: usize = 25;
 
-/// Returns the ids of the events that happen in the best plan.
+/// Returns the ids of the machine's events, such as preemptions, in the smallest failing execution so far.
 type Events = fn(&Shrinker<'_>) -> Vec<u32>;
 
 pub(super) fn simplify(shrinker: &mut Shrinker<'_>) {
@@ -33,7 +34,7 @@ pub(super) fn simplify(shrinker: &mut Shrinker<'_>) {
 }
 
 fn search(shrinker: &mut Shrinker<'_>, events: Events) {
-    // A search that was interrupted continues with the events.
+    // `narrowed` means that an earlier, interrupted search has reduced the dimensions, so go on with single events.
     if !Machine::of(&shrinker.plan).narrowed {
         if Machine::of(&shrinker.plan).is_ordinary() || make_ordinary(shrinker) {
             return;
@@ -78,7 +79,7 @@ fn search_another_schedule(shrinker: &mut Shrinker<'_>, events: Events) {
     if shrinker.with_half(|shrinker| shrinker.consider(MAX_SCHEDULES, 1, &candidate)).is_none() {
         return;
     }
-    // The goal has compared the source lines, if there are any.
+    // If the failure names source lines, the goal has already compared them. Otherwise compare the messages.
     let (original, other) = (&failed.evidence.summary, &shrinker.failed.evidence.summary);
     if !source_lines(original).is_empty() || have_same_words(original, other) {
         search(shrinker, events);
@@ -88,8 +89,8 @@ fn search_another_schedule(shrinker: &mut Shrinker<'_>, events: Events) {
     }
 }
 
-/// Continues on an ordinary machine if that fails with the same seed, or with two others. A single other one may have
-/// met by chance what the varied machine causes reliably, such as a port that is used twice.
+/// Adopts the unvaried machine if the plan fails on it with the same seed, or with two other seeds. A single other seed
+/// may hit by chance what the varied machine causes reliably, such as a port that is used twice.
 fn make_ordinary(shrinker: &mut Shrinker<'_>) -> bool {
     let machine = Machine::of(&shrinker.plan).without(&Dimension::ALL);
     let ordinary = shrinker.plan.clone().on(Machine { events: None, ..machine });
@@ -102,7 +103,7 @@ fn make_ordinary(shrinker: &mut Shrinker<'_>) -> bool {
         && shrinker.consider(2 * SEEDS, 1, &|index| with_seed(SEEDS + index)).is_some()
 }
 
-/// Most failures need only one.
+/// Tries each varied dimension of the machine, such as the clock, alone. Most failures need only one dimension.
 fn single_dimension(shrinker: &mut Shrinker<'_>, attempts: usize) {
     let (plan, machine) = (shrinker.plan.clone(), Machine::of(&shrinker.plan));
     let varied: Vec<_> =
@@ -136,11 +137,11 @@ fn remove_dimensions(shrinker: &mut Shrinker<'_>) {
 fn remove_events(shrinker: &mut Shrinker<'_>, ids: Vec<u32>) {
     let with =
         |plan: &Plan, ids| plan.clone().on(Machine { events: Some(ids), ..Machine::of(plan) });
-    // Finer pieces would take hundreds of trials, and leave more events than anyone reads.
+    // Smaller chunks would take hundreds of executions, and still leave more events than anyone reads.
     let pieces = std::mem::replace(&mut shrinker.pieces, MANY_EVENTS);
     let ids = shrinker.thin_parts(ids, &with);
     shrinker.pieces = pieces;
-    // The kernel describes only listed events.
+    // The guest kernel describes only the events that the plan lists, so list them even if none could be removed.
     if Machine::of(&shrinker.plan).events.is_none() && !ids.is_empty() {
         shrinker.first_of(&[with(&shrinker.plan, ids)]);
     }

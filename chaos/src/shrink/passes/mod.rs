@@ -1,4 +1,4 @@
-//! The passes, and the order in which they run.
+//! The shrinking passes, each of which proposes smaller plans, and the order in which they run.
 
 mod cluster;
 mod episodes;
@@ -19,7 +19,7 @@ use crate::plan::{Plan, PlanKind, Size};
 
 type Pass = (&'static str, fn(&mut Shrinker<'_>));
 
-/// These cut a long run down with few trials, which makes all later ones cheaper.
+/// The passes that cut down a long run with few executions. They go first, which makes all later passes cheaper.
 const CUT: &[Pass] = &[("episodes", episodes::remove), ("evidence", evidence::isolate)];
 
 const REMOVE: &[Pass] = &[
@@ -38,23 +38,23 @@ const SIMPLIFY: &[Pass] = &[
     ("pauses", time::compact),
 ];
 
-/// If a workload's script itself is violated, its steps and its nodes are the promise, and must stay.
+/// The passes for a failure of the user's own script. Its steps and nodes define the expectation, so they must stay.
 const KEEP_STEPS: (&[Pass], &[Pass]) = (
     &[("steps", steps::end), ("operations", operations::remove)],
     &[("clients", operations::simplify)],
 );
 
-/// The attempts of each candidate, and the maximum number of pieces of a list, while large parts are removed.
+/// For each early round, which removes large chunks: the schedules to try per candidate, and the most chunks per list.
 const COARSE: [(usize, usize); 5] = [(1, 16), (4, 16), (16, 16), (4, 64), (16, 64)];
-/// The attempts in the later rounds. A minimal case passes in all of them without any one of its parts.
+/// The schedules to try per candidate in each later round. A plan is minimal if no smaller plan fails in any of them.
 const FINE: [usize; 5] = [1, 4, 16, 64, 256];
-/// The maximum of a round's attempts times the parts of the case. So a large case gets fewer rounds: what is left of it
-/// usually fills a buffer or reaches a threshold, which no schedule changes.
+/// Limits a round's schedules per candidate times the plan's steps, faults and operations. So a large plan gets fewer
+/// rounds: its remaining parts usually fill a buffer or reach a threshold, which no schedule changes.
 const MAX_ROUND: usize = 2048;
-/// The maximum number of schedules in which a test may fail again. Nearly all bugs of `benches/races.py` need fewer.
+/// The most schedules to try for making a test fail again. Nearly all bugs of `benches/races.py` need fewer.
 const MAX_SCHEDULES: usize = 100;
 
-/// Returns whether the result is minimal.
+/// Runs all passes, and returns whether the resulting plan is minimal.
 pub(super) fn run(shrinker: &mut Shrinker<'_>, keeps_steps: bool) -> bool {
     if shrinker.is_exact() && shrinker.plan.target.is_test() {
         shrinker.may_stop_early = false;
@@ -65,12 +65,12 @@ pub(super) fn run(shrinker: &mut Shrinker<'_>, keeps_steps: bool) -> bool {
         let gains = shrinker.gains();
         shrinker.with_half(|shrinker| reduce(shrinker, keeps_steps));
         (shrinker.attempts, shrinker.pieces) = (1, usize::MAX);
-        // Now it is known which events matter.
+        // The smaller plan shows which events matter, so try again to turn it into a script.
         if shrinker.gains() > gains {
             shrinker.with_half(script::derive);
         }
     }
-    // The size of a case says nothing about its files and its machine.
+    // Even a short plan may damage needless files or vary the virtual machine needlessly, so do not stop early.
     shrinker.may_stop_early = false;
     shrinker.with_half(|shrinker| shrinker.pass("files", faults::spare_files));
     if shrinker.is_exact() && shrinker.plan.exact.machine.is_some() {
@@ -102,7 +102,7 @@ fn reduce(shrinker: &mut Shrinker<'_>, keeps_steps: bool) {
         while is_smaller {
             shrinker.attempts = attempts;
             is_smaller = run_once(shrinker, removing);
-            // These passes have a candidate for each pair of parts.
+            // These passes have a candidate for each pair of steps, faults or operations, so try fewer schedules.
             shrinker.attempts = attempts.min(MAX_ROUND / parts.pow(2)).max(1);
             is_smaller |= run_once(shrinker, simplifying);
         }

@@ -1,7 +1,7 @@
-//! Shortens the script of an episode move by move.
+//! Shortens a generated script by removing whole *moves*.
 //!
-//! A move is a fault or a load, with the waits that follow it. Removing single steps would mostly give scripts that make
-//! no sense, in which a fault never ends or a step waits for operations that nobody sends, and each costs a trial.
+//! A move is a fault or a load, with the waits that follow it. Removing single steps would mostly waste executions on
+//! senseless scripts, in which a fault never ends or a step waits for operations that nobody sends.
 
 use super::Shrinker;
 use crate::plan::PlanKind;
@@ -21,7 +21,7 @@ fn remove_moves(shrinker: &mut Shrinker<'_>) {
     thin(shrinker, (0..moves.len()).collect(), &|kept| {
         let mut steps = Vec::new();
         for (index, own) in moves.iter().enumerate() {
-            // An end goes only with its fault.
+            // Keep each step that ends a fault. `without_idle_steps` drops it if the fault itself was removed.
             let stays =
                 |step: &&ScriptStep| kept.contains(&index) || matches!(step.act, Act::End { .. });
             steps.extend(own.iter().filter(stays).cloned());
@@ -30,7 +30,7 @@ fn remove_moves(shrinker: &mut Shrinker<'_>) {
     });
 }
 
-/// Operations on one key are neighbours in the list, because a violation seldom involves two keys.
+/// Removes operations from the script. They are sorted by key, because a violation seldom involves two keys.
 fn remove_operations(shrinker: &mut Shrinker<'_>) {
     let script = shrinker.plan.script().to_vec();
     let mut places = Vec::new();
@@ -68,7 +68,7 @@ fn begins_move(act: &Act) -> bool {
     }
 }
 
-/// Builds the script that has only these parts.
+/// A function that builds the script from the moves or operations that are kept.
 type Assemble<'a, T> = dyn Fn(&BTreeSet<T>) -> Vec<ScriptStep> + Sync + 'a;
 
 fn thin<T: Copy + Ord + Sync>(
@@ -81,7 +81,7 @@ fn thin<T: Copy + Ord + Sync>(
     });
 }
 
-/// Drops the steps whose fault or load is gone.
+/// Drops the steps that refer to a fault or a load that has been removed.
 pub(super) fn without_idle_steps(mut steps: Vec<ScriptStep>) -> Vec<ScriptStep> {
     let (mut named, mut open, mut has_load) = (BTreeSet::new(), BTreeSet::new(), false);
     steps.retain_mut(|step| {

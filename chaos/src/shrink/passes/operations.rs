@@ -32,7 +32,7 @@ fn with_only(plan: &Plan, operations: Vec<(usize, PlannedOperation)>) -> Plan {
     plan.clone().with_clients(clients)
 }
 
-/// Removes clients and keys, the choice of the first node, and the repetitions of the baseline.
+/// Removes clients, keys, the operations' preferred nodes, and the repetitions of the health checks.
 pub(super) fn simplify(shrinker: &mut Shrinker<'_>) {
     shrinker.fixpoint(&no_idle_clients);
     shrinker.fixpoint(&merged);
@@ -56,12 +56,12 @@ pub(in crate::shrink) fn without_unused_keys(plan: &Plan) -> Plan {
     }
     let mut less = plan.clone();
     less.load.final_reads.retain(|key| named.contains(key));
-    // Submitted operations are not among the named ones.
+    // `named` lacks the keys of a script's `submit` steps, so a plan with such steps keeps all health-check keys.
     less.baseline.keys.retain(|key| named.contains(key) || plan.submitted() > 0);
     less
 }
 
-/// Arguments name keys, too: the steps of a transaction do.
+/// Collects the elements of an operation's argument, which may be keys, as in the steps of a transaction.
 fn add_parts<'a>(value: &'a Value, all: &mut BTreeSet<&'a Value>) {
     match value {
         Value::List(parts) => parts.iter().for_each(|part| add_parts(part, all)),
@@ -75,7 +75,7 @@ fn no_idle_clients(plan: &Plan) -> Vec<Plan> {
     vec![less]
 }
 
-/// One client takes over the operations of all, or of one other client.
+/// Plans in which one client takes over the operations of all clients, or of one other client.
 fn merged(plan: &Plan) -> Vec<Plan> {
     let count = plan.load.clients.len();
     let is_busy = |client: usize| !plan.load.clients[client].operations.is_empty();
@@ -130,7 +130,7 @@ fn on(plan: &Plan, key: &Value) -> Plan {
     plan
 }
 
-/// Sends all operations, or one of them, to the node that answered last.
+/// Plans in which all operations, or one, name no node, and so go to the node that responded last.
 fn no_first(plan: &Plan) -> Vec<Plan> {
     let cleared = |only: Option<(usize, usize)>| {
         let mut plan = plan.clone();

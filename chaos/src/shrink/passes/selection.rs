@@ -7,8 +7,8 @@ use crate::facts::notes::{Note, TestOutcome, flaw};
 use crate::plan::TargetKind;
 use crate::shrink::reseeded;
 
-/// Without the tests before it, a test has another schedule, and may need several to fail again. Each test that is left
-/// out pays for this many.
+/// The number of schedules to try for each test that is left out. Without the tests before it, the failing test has
+/// another schedule, and may need several attempts to fail again.
 const SCHEDULES_PER_TEST: usize = 5;
 
 pub(super) fn only_failing_test(shrinker: &mut Shrinker<'_>) {
@@ -24,7 +24,7 @@ pub(super) fn only_failing_test(shrinker: &mut Shrinker<'_>) {
     let Some(name) = tests.iter().find(|name| failed == Some(Witness::Test(flaw(name)))) else {
         return;
     };
-    // Its namesakes in other packages run too, so that it keeps its qualified name.
+    // Select by the short name: same-named tests of other packages then run too, so names stay qualified.
     let name = name.rsplit(" > ").next().unwrap_or(name);
     let TargetKind::Test(command) = shrinker.plan.target.kind() else { return };
     if !command.can_select(name) || shrinker.plan.only_test().is_some() {
@@ -32,7 +32,7 @@ pub(super) fn only_failing_test(shrinker: &mut Shrinker<'_>) {
     }
     let mut plan = shrinker.plan.clone();
     plan.select_test(Some(name.to_owned()));
-    // A runner that stops at a failure names no later test, so the first may seem to be the only one.
+    // If the runner stops at a failure, later tests are unknown. So try once even if this seems to be the only test.
     let schedules = (1 + SCHEDULES_PER_TEST * (tests.len() - 1)).min(MAX_SCHEDULES);
     shrinker.consider(schedules, 1, &|index| match index {
         0 => plan.clone(),

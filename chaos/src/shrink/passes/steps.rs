@@ -11,12 +11,11 @@ use crate::plan::Plan;
 use crate::plan::rounds::MIN_REPETITIONS;
 use crate::plan::script::Act;
 
-/// Removes steps.
 pub(super) fn remove(shrinker: &mut Shrinker<'_>) {
     if shrinker.plan.is_derived_script() {
         shrinker.fixpoint(&fewer_rounds);
         let (script, length) = (shrinker.plan.script().to_vec(), shrinker.plan.round().len());
-        // A step of a loop goes from all rounds. An end goes only with its fault, or later rounds would test nothing.
+        // Remove a step from all rounds of a loop at once. Keep steps that end a fault, or later rounds test nothing.
         let stays =
             |index: &usize| length < script.len() && matches!(script[*index].act, Act::End { .. });
         let (ends, others): (Vec<_>, Vec<_>) = (0..length).partition(stays);
@@ -41,7 +40,7 @@ fn fewer_rounds(plan: &Plan) -> Vec<Plan> {
     vec![first(1), first(MIN_REPETITIONS.max(rounds / 2))]
 }
 
-/// Removes steps at the end.
+/// Removes steps from the end of the script.
 pub(super) fn end(shrinker: &mut Shrinker<'_>) {
     shrinker.fixpoint(&|plan| {
         let steps = plan.script().len();

@@ -8,18 +8,18 @@ use std::collections::BTreeSet;
 
 /// The shortest span that is removed, and the minimum length of a fault or a wait.
 pub(super) const SHORT: Nanos = Nanos::from_millis(1);
-/// Plans with more moments are not compacted, since each moment needs a trial.
+/// The most distinct start times of operations and faults in a plan whose pauses are removed. Each costs executions.
 const MOST_MOMENTS: usize = 48;
 
 /// About how long a simulated cluster needs to start and to recover, whatever the plan.
 const AROUND: Nanos = Nanos::from_millis(300);
-/// How often the run is halved for the shortest part that is tried alone.
+/// The shortest part of a run that is tried alone is its duration halved this many times.
 const HALVINGS: u32 = 7;
 
 /// Tries short parts of the run that end when the violation was visible, the shortest first.
 ///
-/// A part begins with an empty cluster, so much is different, and it may need another seed to fail. But
-/// many short parts take no longer than the whole run.
+/// Such a part begins with an empty cluster, so it may need another seed to fail. But many seeds of a short part take
+/// no longer than one execution of the whole run.
 pub(super) fn focus(shrinker: &mut Shrinker<'_>) {
     if shrinker.oracle.world.kind().is_quick() && shrinker.plan.script().is_empty() {
         while focused(shrinker) {}
@@ -28,7 +28,7 @@ pub(super) fn focus(shrinker: &mut Shrinker<'_>) {
     }
 }
 
-/// Ends the run when the violation was visible. Returns the plan that ends then, which may not fail any more.
+/// Tries to end the run when the violation became visible. Returns that shortened plan, even if it passes.
 fn end(shrinker: &mut Shrinker<'_>) -> Plan {
     let (plan, end) = (shrinker.plan.clone(), shrinker.failed.seen(&shrinker.plan) + SHORT);
     let whole = until(&plan, end.min(plan.schedule.duration));
@@ -49,7 +49,7 @@ fn focused(shrinker: &mut Shrinker<'_>) -> bool {
     })
 }
 
-/// The plan without everything that ends at this time or earlier. What is left begins so much earlier.
+/// The plan without everything that ends by `from`, with the rest moved earlier by `from`.
 fn since(plan: &Plan, from: Nanos) -> Plan {
     let mut plan = plan.clone().with_duration(plan.schedule.duration - from);
     for client in &mut plan.load.clients {
@@ -66,7 +66,7 @@ fn since(plan: &Plan, from: Nanos) -> Plan {
 
 fn shorten(shrinker: &mut Shrinker<'_>) {
     const SIXTEENTHS: [u64; 5] = [2, 4, 8, 12, 15];
-    // Its steps would no longer say all that happens.
+    // Do not cut a script short by a time limit, because its steps would then not describe what happens.
     if shrinker.plan.is_derived_script() {
         return;
     }
@@ -99,14 +99,13 @@ pub(super) fn compact(shrinker: &mut Shrinker<'_>) {
     });
 }
 
-/// When operations and faults begin.
 fn moments(plan: &Plan) -> BTreeSet<Nanos> {
     let operations = plan.load.clients.iter().flat_map(|client| &client.operations);
     let operations = operations.map(|operation| operation.at);
     operations.chain(plan.faults().iter().map(|fault| fault.at)).collect()
 }
 
-/// Moves everything that begins at `from` or later.
+/// Moves each operation and fault that begins at `from` or later to `less` earlier.
 fn earlier(plan: &Plan, from: Nanos, less: Nanos) -> Plan {
     let moved = |at: Nanos| if at >= from { at - less } else { at };
     let mut plan = plan.clone();

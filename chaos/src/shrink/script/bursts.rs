@@ -1,4 +1,4 @@
-//! Slices in which bursts of writes stand in for the rest of a long run, such as the log that makes a node take a snapshot.
+//! Candidate scripts in which bursts of writes replace most of a long run, for example to make a node take a snapshot.
 
 use super::events::Events;
 use super::slice::{Burst, Pace, Slice};
@@ -7,11 +7,11 @@ use crate::plan::script::MOST_STEPS;
 use chaos_node::Nanos;
 use std::collections::BTreeSet;
 
-/// The maximum number of faults in such a slice.
+/// The maximum number of faults in a candidate script with bursts of writes.
 const MAX_FAULTS: usize = 6;
 
 impl Events {
-    /// Slices with a few faults, and as many writes and as much time between them as the run had.
+    /// Candidates with a few of the run's faults, and as many writes and as much time between them as the run had.
     pub(super) fn volumes(&self) -> Vec<Slice> {
         let major = self.major_faults();
         let last = |count: usize| major[major.len().saturating_sub(count)..].to_vec();
@@ -30,7 +30,7 @@ impl Events {
         slices
     }
 
-    /// Slices in which a node has to catch up: after the outage in which it missed most, and after the last ones.
+    /// Candidates in which a node must catch up, after the outage with most missed writes or one of the last two.
     pub(super) fn catch_ups(&self) -> Vec<Slice> {
         let faults = self
             .injections
@@ -55,12 +55,12 @@ impl Events {
         longest.into_iter().chain(outages.iter().rev().take(2)).map(slice).collect()
     }
 
-    /// Enough writes to cross each threshold that the run had crossed by then. Reads may be in the log too.
+    /// The number of writes that make a log as long as the run's was at `time`. A log may hold reads too.
     pub(super) fn writes_until(&self, time: Nanos) -> usize {
         rounded(self.requests.partition_point(|request| request.call <= time))
     }
 
-    /// Stands for the writes that were acknowledged within this span, if there are any.
+    /// A burst that replaces the writes that were acknowledged between `from` and `until`. `None` if there were none.
     fn burst(&self, from: Nanos, until: Nanos) -> Option<Burst> {
         let writes = Vec::from_iter(
             self.acknowledged_writes().filter(|write| from < write.call && write.end < until),

@@ -10,23 +10,23 @@ use chaos_property::{Evidence, Execution, Operation, Timeline};
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Each list is in order of time.
+/// The events of a failed run from which scripts are built. Each list is in order of time.
 pub(super) struct Events {
     pub(super) injections: Vec<Injection>,
     pub(super) requests: Vec<Request>,
-    /// Empty if the nodes have no leader that changes.
+    /// The leader changes. Empty if the system has no leader that changes.
     pub(super) elections: Vec<Election>,
-    /// Whether several nodes acknowledged writes before any fault, and none reports that it leads. Then an election
-    /// may only mean that clients went to another node.
+    /// Whether several nodes acknowledged writes before any fault, and no node reports that it leads. Then an inferred
+    /// election may only mean that clients went to another node.
     pub(super) hides_leader: bool,
-    /// The fewest requests that could show the violation, such as a write and the read that lacks it.
+    /// The indexes of the fewest requests that could show the violation, such as a write and the read that misses it.
     pub(super) core: Vec<usize>,
     pub(super) ready: Nanos,
     /// When the violation was visible, or when the faults ended if that was earlier.
     pub(super) end: Nanos,
 }
 
-/// A fault of several nodes has one for each, so that a script can spare some.
+/// A fault at one node. A fault of several nodes yields one `Injection` per node, so that a script can spare some.
 pub(super) struct Injection {
     /// The index of the fault's record.
     pub(super) record: usize,
@@ -34,34 +34,34 @@ pub(super) struct Injection {
     pub(super) draw: u64,
     /// None if the fault cannot be aimed at a node.
     pub(super) victim: Option<NodeId>,
-    /// For a partition of another shape, the node whose isolation may do the same.
+    /// For a partition that does not just isolate one node: the node whose isolation may have the same effect.
     pub(super) isolates: Option<NodeId>,
     pub(super) from: Nanos,
     pub(super) until: Nanos,
-    /// The I/O point for which it waited, and since when.
+    /// The I/O point that triggered the fault, and the time at which the wait for that point began.
     pub(super) point: Option<(IoPoint, Nanos)>,
 }
 
 pub(super) struct Request {
     pub(super) op: Op,
-    /// Nil unless it succeeded.
+    /// The response, or nil if the request did not succeed.
     pub(super) result: chaos_checker::Value,
-    /// The node that was asked last.
+    /// The node that the client tried last.
     pub(super) node: Option<NodeId>,
     pub(super) call: Nanos,
     pub(super) end: Nanos,
-    /// When its follow-ups were over, such as the release of a lock.
+    /// When the request's follow-up operations, such as the release of a lock, had completed.
     pub(super) released: Nanos,
     pub(super) is_ok: bool,
     pub(super) is_read: bool,
     pub(super) is_direct: bool,
     pub(super) once: bool,
-    /// Whether the checker's explanation has it.
+    /// Whether the checker's explanation of the violation names this request.
     pub(super) is_named: bool,
 }
 
 impl Request {
-    /// Whether it is a read that returned the value of a write which was still under way.
+    /// Whether this request is a read that returned the value of `write` while that write was still in flight.
     pub(super) fn meets(&self, write: &Request) -> bool {
         self.is_read
             && (self.end < write.end || !write.is_ok)
@@ -102,7 +102,7 @@ impl Events {
         events
     }
 
-    /// Whether the baseline must not write, lest a script fail by a write that none of its steps has.
+    /// Whether to omit the health-check writes before the script, so that it cannot fail by a write that is not a step.
     pub(super) fn replaces_baseline(&self) -> bool {
         let reveals_leader = self.elections.iter().any(|election| election.write.is_some());
         (!reveals_leader && self.core.iter().any(|index| !self.requests[*index].is_read))
@@ -113,14 +113,14 @@ impl Events {
         self.requests.iter().filter(|request| request.is_ok && !request.is_read)
     }
 
-    /// A write that can be repeated. If possible, it is a plain one and spares this key.
+    /// An acknowledged write for a script to repeat: preferably the API's plain write, and on a key other than `key`.
     pub(super) fn write_beside(&self, plan: &Plan, key: Option<&Value>) -> Option<&Request> {
         self.acknowledged_writes().min_by_key(|write| {
             (Some(&write.op.f) != plan.load.write.as_ref(), Some(&write.op.key) == key)
         })
     }
 
-    /// Whether a fault of this kind preceded the violation. Any other would make it another finding.
+    /// Whether a fault like `other` preceded the violation. A script with another kind would show a different finding.
     pub(super) fn has_fault_like(&self, plan: &Plan, other: &Injection) -> bool {
         self.injections.iter().any(|own| {
             own.fault.kind() == other.fault.kind()
@@ -139,7 +139,7 @@ impl Events {
         last.or(self.elections.first()).map(|election| election.node)
     }
 
-    /// Leaves out the faults that had no effect, and those that no step can describe.
+    /// Collects the run's faults, except those that had no effect and those that no script step can describe.
     fn add_injections(&mut self, plan: &Plan, timetable: &Plan, execution: &Execution) {
         let names = plan.target.aliases();
         let records = before_drill(execution).iter().filter(|record| !record.victims.is_empty());
@@ -232,7 +232,7 @@ fn requests(timetable: &Plan, failed: &Failed, timeline: &Timeline<'_>) -> Vec<R
     requests
 }
 
-/// A write of the baseline becomes a step, so that the script says all that it needs.
+/// Turns a health-check write from before the faults into a request, so that the script has every write that it needs.
 fn of_baseline(plan: &Plan, failed: &Failed, operation: &Operation<'_>) -> Option<Request> {
     let (call, end) = (operation.call, ended(operation));
     if end > failed.execution.phases.ready?
@@ -272,7 +272,7 @@ fn elections(
     }
 }
 
-/// Without reports of the nodes, the leader is the one that acknowledges the writes, if mostly faults change that.
+/// Infers leaders from who acknowledges writes. Empty if that never changes, or more often than faults explain.
 pub(super) fn inferred_elections(requests: &[Request], faults: usize) -> Vec<Election> {
     let mut writes = Vec::from_iter(requests.iter().enumerate());
     writes.retain(|(_, request)| request.is_ok && !request.is_read);
@@ -302,7 +302,7 @@ fn has_several_writers(plan: &Plan, execution: &Execution, timeline: &Timeline<'
     BTreeSet::from_iter(writes.filter_map(|write| write.ok()?.node.as_ref())).len() > 1
 }
 
-/// The read that shows a violation, if its explanation ends with one.
+/// The read that shows a violation, if the checker's explanation ends with a read.
 pub(super) fn wrong_read<'a>(
     plan: &Plan,
     evidence: &Evidence,
@@ -325,7 +325,7 @@ fn core(plan: &Plan, failed: &Failed, timeline: &Timeline<'_>, requests: &[Reque
         |write: &Request| has_key(write) && write.is_ok && !write.is_read && write.end <= call;
     let writes = (0..requests.len()).filter(|index| is_earlier(&requests[*index]));
     let write = writes.max_by_key(|index| requests[*index].is_named);
-    // A final read is no request, and every script is followed by those.
+    // If the wrong read was a final read, it needs no step, because final reads follow every script.
     let own = requests.iter().position(|own| own.is_named && own.is_read && own.call == call);
     write.into_iter().chain(own).collect()
 }

@@ -1,8 +1,8 @@
-//! The passes that turn an exact run into a script: "isolate the leader; await another; write k1; read k1 at the old leader".
+//! Turns a failed deterministic run into a script, such as "isolate the leader; await another; write k1; read k1".
 //!
-//! A timetable names nodes and times, so it seldom fails on another boot, and verifies a fix badly. A script names roles
-//! and waits for reactions. The checker's explanation says which [`events`] matter, so the first [`mod@slice`] of them often
-//! fails already. Scripts run on an ordinary machine, so races between threads are left to the other passes.
+//! A fixed schedule names nodes and times, so it seldom fails on another boot, and verifies a fix badly. A script names
+//! roles and waits for reactions. The checker's explanation says which [`events`] matter, so the first subset
+//! ([`mod@slice`]) often fails. Scripts run without injected preemptions, so thread races are left to other passes.
 
 mod bursts;
 mod events;
@@ -25,16 +25,16 @@ use chaos_property::Timeline;
 use events::Events;
 use slice::{Pace, Slice};
 
-/// A script of at most this many steps keeps its operations and waits, which give it slack after an edit.
+/// A script of at most this many steps keeps its spare operations and waits, so it still fails after unrelated edits.
 pub(super) const SHORT: usize = 6;
 
 /// The maximum number of violations of one run that are examined.
 const VIOLATIONS: usize = 12;
 
-/// The name of a pass, the slices that it proposes, and their attempts if an election may have the wrong winner.
+/// A pass's name, its function that picks subsets of a run's events, and the schedules to try if the run had elections.
 type Guess = (&'static str, fn(&Events) -> Vec<Slice>, usize);
 
-/// Those with the shortest scripts come first.
+/// The ways to guess which events caused a violation. Guesses that yield the shortest scripts come first.
 const GUESSES: [Guess; 7] = [
     ("script: overlap", Events::overlaps, 1),
     ("script: one fault", Events::simple, 1),
@@ -51,7 +51,7 @@ pub(super) fn derive(shrinker: &mut Shrinker<'_>) {
         && matches!(run.kind(), PlanKind::Timetable | PlanKind::Generated)
         && run.load.template.is_none()
         && !run.has_startup_faults()
-        // The `steps` of a workload always follow a write.
+        // A workload's `steps` always follow a write, so a script cannot start on an empty store.
         && !run.schedule.start.is_empty
     {
         let (mut failed, targets) = (shrinker.failed.clone(), shrinker.oracle.targets);
@@ -61,7 +61,7 @@ pub(super) fn derive(shrinker: &mut Shrinker<'_>) {
             targets,
         };
         let first = source(&failed);
-        // The first violation of a run may be a narrow race, and a later one plain.
+        // The first violation of a run may need a narrow race while a later one is easy to reproduce, so try several.
         for _ in 0..VIOLATIONS {
             let mut next = source(&failed);
             next.events.injections.retain(|fault| first.events.has_fault_like(&run, fault));
@@ -74,7 +74,7 @@ pub(super) fn derive(shrinker: &mut Shrinker<'_>) {
     }
 }
 
-/// A checker explains only its first violation. The next one appears if that read is taken to have failed.
+/// A checker explains only its first violation. This marks the offending read as failed, so that the next appears.
 fn skip_violation(run: &Plan, failed: &mut Failed, shrinker: &Shrinker<'_>) -> Option<()> {
     let end =
         events::wrong_read(run, &failed.evidence, &Timeline::of(&failed.execution))?.end?.index;
@@ -93,7 +93,7 @@ struct Source<'a> {
 }
 
 impl Source<'_> {
-    /// Guesses until a script also fails in another schedule than its own.
+    /// Tries the scripts of each guess, until a script fails in more than one schedule. Then shrinks that script.
     fn derive(&self, shrinker: &mut Shrinker<'_>, guesses: &[Guess]) {
         let mut best = None;
         for &(name, slices, attempts) in guesses {
@@ -128,7 +128,7 @@ impl Source<'_> {
         }
     }
 
-    /// The plan of a slice, under the schedule of the best plan so far.
+    /// The plan that replays a subset of the run's events as a script, with the seeds of the best plan so far.
     fn plan(&self, slice: &Slice, best: &Plan) -> Plan {
         let mut acts = translate::translate(&self.run, &self.events, slice);
         if !slice.bursts.is_empty() {
@@ -176,7 +176,7 @@ impl Source<'_> {
         self.edit(shrinker, best, |slice| {
             slice.requests.retain(|index| requests[*index].is_named || core.contains(index));
         });
-        // The writes around a fault go with it.
+        // Removing a fault also removes the writes that were kept only because they surround it.
         let with_faults = |injections: Vec<usize>| {
             let (mut slice, context) = (best.clone(), self.events.in_context(&injections).requests);
             slice.requests.retain(|index| context.contains(index) || !slice.pace.is_timed());
@@ -193,7 +193,7 @@ impl Source<'_> {
         }
     }
 
-    /// The fewest first, because those trials are cheap.
+    /// Shortens each burst of writes. The smallest counts are tried first, because those executions are cheap.
     fn write_less(&self, shrinker: &mut Shrinker<'_>, best: &mut Slice) {
         for index in 0..best.bursts.len() {
             let mut writes = 1;
@@ -210,7 +210,7 @@ impl Source<'_> {
         }
         let script = shrinker.plan.script().to_vec();
         if script.len() > SHORT {
-            // Without a last wait, the final reads cannot tell a lost write from a late one.
+            // Keep the script's last wait: without it, the final reads cannot tell a lost write from a late one.
             let is_wait = |index: &usize| {
                 *index + 1 < script.len() && matches!(script[*index].act, Act::Wait { .. })
             };
@@ -223,7 +223,7 @@ impl Source<'_> {
     }
 }
 
-/// A kill may only serve to depose a leader. If a partition of the script does that too, the finding needs no restart.
+/// Replaces kills by partitions, if the script has a partition anyway. A kill may only have served to depose a leader.
 fn without_kills(plan: &Plan) -> Vec<Plan> {
     let (isolation, mut plan) = (Fault::from(Partition::of(Shape::One)), plan.clone());
     if plan.all_faults().all(|fault| *fault != isolation) {

@@ -1,4 +1,4 @@
-//! Builds the plan that runs the steps of a candidate.
+//! Builds the plan that executes a candidate script.
 
 use super::events::Events;
 use crate::plan::script::{Act, ScriptStep};
@@ -43,7 +43,7 @@ pub(super) fn with_steps(failed: &Plan, events: &Events, acts: &[Act]) -> Plan {
     without_unused_keys(&plan)
 }
 
-/// Gives each write the value that a workload's `repeat` would. None if the API cannot generate one.
+/// Gives each write a fresh value, as a `repeat` step of a workload would. `None` if the API cannot generate values.
 pub(super) fn with_new_values(
     failed: &Plan,
     targets: &Targets,

@@ -1,4 +1,4 @@
-//! Guesses which events cause a violation.
+//! Guesses which events caused a violation. Each guess is a *slice*: a subset of the run's faults and requests.
 
 use super::events::{Events, Injection, Request};
 use chaos_node::Nanos;
@@ -7,25 +7,25 @@ use std::collections::BTreeSet;
 
 /// The number of different faults that are tried alone.
 const SINGLE_FAULTS: usize = 3;
-/// The maximum number of faults in a slice, and of operations from the checker's explanation.
+/// The maximum number of faults in a candidate script, and of operations taken from the checker's explanation.
 const MAX_EVENTS: usize = 12;
-/// The writes that a window keeps between two faults: acknowledged ones, and those that went to a victim.
+/// How many writes a candidate keeps between two faults: 2 acknowledged writes, and 6 that were sent to a victim.
 const WRITES: [usize; 2] = [2, 6];
-/// A violation without operations is first blamed on the faults of this last time.
+/// A violation that names no operation is first attributed to the faults within this time before it.
 const RECENT: Nanos = Nanos::from_secs(1);
 
-/// The events that a script keeps, by their indexes.
+/// The subset of a failed run's events that a candidate script keeps, as indexes into `Events`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Slice {
     pub(super) injections: Vec<usize>,
     pub(super) requests: Vec<usize>,
     pub(super) pace: Pace,
     pub(super) bursts: Vec<Burst>,
-    /// Whether faults wait for their I/O points.
+    /// Whether faults that an I/O point triggered in the run wait for that point in the script too.
     pub(super) watches: bool,
 }
 
-/// Consecutive writes of which only the number matters, and the span of the run that they stand for.
+/// Consecutive writes of which only the number matters, and the time span of the run that they replace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Burst {
     pub(super) from: Nanos,
@@ -35,13 +35,13 @@ pub(super) struct Burst {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Pace {
-    /// Each step waits only for the reaction to the one before.
+    /// Each step waits only until the system has reacted to the previous step.
     Prompt,
-    /// The same, but faults last throughout, and a write that is not awaited gets this head start.
+    /// Like `Prompt`, but faults last throughout, and the step after a background write starts this much later.
     Overlap(Nanos),
-    /// Steps also keep the distances of their events, times this factor. Long pauses without a fault are cut short.
+    /// Steps keep the run's time gaps, multiplied by this factor. Long pauses without a fault are cut short.
     Timed(u64),
-    /// Steps keep all distances.
+    /// Steps keep all time gaps of the run exactly.
     Original,
 }
 
@@ -52,7 +52,7 @@ impl Pace {
 }
 
 impl Events {
-    /// A fault at an I/O point gets a burst, which ends as soon as it has led the node there.
+    /// Builds a candidate from these events. A fault at an I/O point gets a burst of writes that drives the node there.
     pub(super) fn slice(&self, injections: &[usize], requests: &[usize], pace: Pace) -> Slice {
         let at_points = injections
             .iter()
@@ -74,7 +74,7 @@ impl Events {
         }
     }
 
-    /// The same slice with its faults between two steps.
+    /// The same candidate, with each fault injected between two steps instead of at an I/O point.
     pub(super) fn without_points(&self, slice: &Slice) -> Slice {
         let triggers = self.slice(&slice.injections, &[], slice.pace).bursts;
         let bursts =
@@ -82,13 +82,13 @@ impl Events {
         Slice { watches: triggers.is_empty(), bursts, ..slice.clone() }
     }
 
-    /// The call of the missing write, or else a time shortly before the violation.
+    /// When the violation's first request (such as a lost write) was invoked, or else shortly before the violation.
     fn since(&self) -> Nanos {
         let first = self.core.first().map(|index| self.requests[*index].call);
         first.unwrap_or(self.end.saturating_sub(RECENT))
     }
 
-    /// The slice with the fault that lasted at the node that gave the wrong response, if there is one.
+    /// A candidate with only the fault, if any, that was active at the node that gave the wrong response.
     pub(super) fn at_victim(&self) -> Vec<Slice> {
         let Some(read) = self.core.get(1).map(|index| &self.requests[*index]) else {
             return Vec::new();
@@ -100,7 +100,7 @@ impl Events {
         Vec::from_iter(open.map(|fault| self.slice(&[fault], &self.core, Pace::Prompt)))
     }
 
-    /// Slices with one fault, or with those since the missing write.
+    /// Candidates with a single fault, or with all faults since the write that a later read missed.
     pub(super) fn simple(&self) -> Vec<Slice> {
         let (singles, near, named) =
             (self.single_faults(), self.since_missing_write(), self.named());
@@ -116,8 +116,8 @@ impl Events {
         prompt.chain(timed).collect()
     }
 
-    /// Slices in which a read meets a write that is under way, before the wrong read. The run does not show how long
-    /// that write takes without other requests, so each slice halves its head start.
+    /// Candidates in which one read sees a write that is still in flight, and a later read does not. The run does not
+    /// show how long that write takes by itself, so each candidate halves the delay between it and the first read.
     pub(super) fn overlaps(&self) -> Vec<Slice> {
         let requests = &self.requests;
         let Some(wrong) =
@@ -149,7 +149,7 @@ impl Events {
             .collect()
     }
 
-    /// Slices with this number of consecutive faults.
+    /// Candidates that each keep `length` consecutive faults of the run.
     pub(super) fn windows(&self, length: usize) -> Vec<Slice> {
         let (named, all) = (self.named(), Vec::from_iter(0..self.injections.len()));
         let windows = [
@@ -160,18 +160,18 @@ impl Events {
         windows.iter().map(|window| self.in_context(window)).collect()
     }
 
-    /// These faults at their distances, with the operations of the explanation and a few writes between them.
+    /// A candidate with these faults at their original time gaps, the violation's operations, and a few writes.
     pub(super) fn in_context(&self, injections: &[usize]) -> Slice {
         self.slice(injections, &self.with_context(&self.named(), injections), Pace::Timed(1))
     }
 
-    /// Most failures of replicas need only restarts and faults of leaders. Other faults make elections unpredictable.
+    /// Crashes and faults of leaders. Most replication bugs need only these; other faults randomize elections.
     pub(super) fn major_faults(&self) -> Vec<usize> {
         let is_major = |fault: &Injection| fault.fault.kills() || self.hits_leader(fault);
         (0..self.injections.len()).filter(|index| is_major(&self.injections[*index])).collect()
     }
 
-    /// The last of these faults, those around the missing write and the first operation, and those before each.
+    /// Groups of `length` faults: the last ones, and those near the lost write or other operations of the violation.
     fn windows_of(&self, named: &[usize], faults: &[usize], length: usize) -> Vec<Vec<usize>> {
         let witnesses =
             named.iter().map(|index| &self.requests[*index]).filter(|request| request.is_named);
@@ -207,13 +207,12 @@ impl Events {
             .collect()
     }
 
-    /// When these faults begin and end.
     pub(super) fn edges(&self, injections: &[usize]) -> impl Iterator<Item = Nanos> {
         let faults = injections.iter().map(|index| &self.injections[*index]);
         faults.flat_map(|fault| [fault.from, fault.until.min(self.end)])
     }
 
-    /// The likeliest first: those of this time, at the node that gave the wrong response, at a leader, and the latest.
+    /// The faults to try alone, likeliest first: recent, at the node with the wrong response, at a leader.
     fn single_faults(&self) -> Vec<Vec<usize>> {
         let indexes = Vec::from_iter(0..self.injections.len());
         let record = |index: &usize| self.injections[*index].record;
@@ -248,7 +247,7 @@ impl Events {
         faults.into_iter().take(SINGLE_FAULTS).map(<[usize]>::to_vec).collect()
     }
 
-    /// The operations of the explanation, and the write that made the state from which it starts.
+    /// The requests that the checker's explanation names, and the write that produced the state from which it starts.
     fn named(&self) -> Vec<usize> {
         let all = (0..self.requests.len()).rev().filter(|index| self.requests[*index].is_named);
         let mut named: BTreeSet<_> = all.take(MAX_EVENTS).chain(self.core.clone()).collect();
@@ -262,7 +261,7 @@ impl Events {
         named.into_iter().collect()
     }
 
-    /// Adds a few writes around these faults, because they decide whose log is ahead.
+    /// Adds to `named` a few writes around these faults, because such writes decide whose log is ahead.
     pub(super) fn with_context(&self, named: &[usize], injections: &[usize]) -> Vec<usize> {
         let faults = injections.iter().map(|index| &self.injections[*index]);
         let moments = BTreeSet::from_iter(self.edges(injections));

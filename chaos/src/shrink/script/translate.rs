@@ -1,4 +1,4 @@
-//! Turns a slice of an execution into steps. Nodes become roles, and times become waits for reactions.
+//! Turns selected events of a failed run into script steps. Nodes become roles, and times become waits for reactions.
 
 use super::events::{Events, Injection, Request};
 use super::slice::{Burst, Pace, Slice};
@@ -10,12 +10,12 @@ use chaos_node::{Nanos, NodeId};
 
 /// The time for a request to arrive, or for a process to die.
 const MOMENT: Nanos = Nanos::from_millis(10);
-/// The least time that a script gives a violation to show.
+/// The minimum time that a script waits for a violation to appear.
 const SLACK: Nanos = Nanos::from_secs(1);
-/// The longest wait while no fault lasts.
+/// The longest wait in a script while no fault is active.
 const LONGEST_CALM: Nanos = Nanos::from_secs(3);
 
-/// Events of one instant have this order.
+/// An event that becomes a script step. Events with the same time are ordered like these variants.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Event {
     Election(usize),
@@ -34,7 +34,7 @@ struct Injected {
     name: String,
     victim: Option<NodeId>,
     is_open: bool,
-    /// Whether it may cause an election that the script has not awaited yet.
+    /// Whether this fault may cause an election that the script has not awaited yet.
     deposes: bool,
 }
 
@@ -44,7 +44,7 @@ struct Translator<'a> {
     slice: &'a Slice,
     acts: Vec<Act>,
     faults: Vec<Injected>,
-    /// The time in the execution that the last step stands for.
+    /// The time in the original run that corresponds to the last step so far.
     now: Nanos,
 }
 
@@ -103,12 +103,12 @@ impl<'a> Translator<'a> {
         agenda.extend(bursts.map(|(index, burst)| (burst.from, Event::Burst(index))));
         for (&index, fault) in self.slice.injections.iter().zip(self.injections()) {
             if let (Some((_, since)), true) = (&fault.point, self.slice.watches) {
-                // A `watch` skips the steps up to its fault, so it follows those that must happen.
+                // At its I/O point, a `watch` skips ahead to its fault. So put it after all required steps.
                 let required = agenda.iter().filter(|(time, event)| {
                     *time < fault.from
                         && match *event {
                             Event::Request(_) | Event::Inject(_) => true,
-                            // The point may be in the restart.
+                            // The end of a kill may follow the `watch`, because the I/O point may lie in the restart.
                             Event::End(other) => !self.events.injections[other].fault.kills(),
                             _ => false,
                         }
@@ -131,7 +131,7 @@ impl<'a> Translator<'a> {
         agenda
     }
 
-    /// Whether a node that is cut off has served it, which it can probably do for as long as that lasts.
+    /// Whether a node served this read while it was cut off. It can probably do so throughout, so timing is irrelevant.
     fn is_read_at_victim(&self, request: &Request) -> bool {
         let cuts_off = |fault: &Injection| {
             matches!(fault.fault, Fault::Partition(_) | Fault::SlowLink(_))
@@ -145,7 +145,7 @@ impl<'a> Translator<'a> {
             && self.injections().any(cuts_off)
     }
 
-    /// Whether later steps must happen while it is under way.
+    /// Whether later steps must happen while this request is in flight, so that the script must not await its response.
     fn is_background(&self, index: usize) -> bool {
         let request = &self.events.requests[index];
         if self.is_read_at_victim(request) {
@@ -170,7 +170,7 @@ impl<'a> Translator<'a> {
                 && calls.iter().any(|call| *call < request.end))
     }
 
-    /// Lets the script reach this time of the execution.
+    /// Adds the wait, if any, that takes the script to this time of the original run.
     fn advance(&mut self, time: Nanos) {
         let whole = time.saturating_sub(self.now);
         let mut gap = whole;
@@ -186,7 +186,7 @@ impl<'a> Translator<'a> {
             (Pace::Overlap(lead), Some(Act::Send { waits: false, .. })) => lead,
             (Pace::Overlap(_), _) => Nanos::ZERO,
             (_, Some(Act::Send { waits: false, .. })) => gap.min(MOMENT),
-            // Nothing else shows how far the system has reacted.
+            // A script without requests cannot see how far the system has reacted, so it keeps the time gap.
             (_, None) if self.slice.requests.is_empty() => gap,
             (_, Some(Act::Inject { fault, .. })) if fault.kills() => gap.min(MOMENT),
             (_, Some(Act::Inject { .. })) => gap * 2,
@@ -202,7 +202,7 @@ impl<'a> Translator<'a> {
         }
     }
 
-    /// How long the script waits for a reaction that came at this time.
+    /// The timeout for a reaction that came at `time` in the original run.
     fn limit(&self, time: Nanos) -> Nanos {
         let seconds = (time.saturating_sub(self.now) * 2).as_millis().div_ceil(1000);
         SEND_WITHIN.max(Nanos::from_secs(seconds))
@@ -229,14 +229,14 @@ impl<'a> Translator<'a> {
         victims
     }
 
-    /// Whether another boot may give its part to another node.
+    /// Whether this node is an interchangeable replica, which may be leader in one boot and follower in another.
     fn is_replica(&self, node: NodeId) -> bool {
         self.events.elections.first().is_some_and(|first| {
             self.plan.target.server().is_none_or(|server| server.have_same_role(first.node, node))
         })
     }
 
-    /// Finds the node that has the part of this one.
+    /// Describes `node` by what it was at `time`, such as the leader or a fault's victim, so that it fits another boot.
     fn select(&self, node: NodeId, time: Nanos) -> Selection {
         let only = |node| Selection { nodes: vec![node], not: Vec::new() };
         if !self.is_replica(node) {
@@ -245,7 +245,7 @@ impl<'a> Translator<'a> {
         let own = self.faults.iter().filter(|fault| fault.victim == Some(node));
         let last = own.max_by_key(|fault| fault.is_open);
         let is_leader = self.events.leader_at(time) == Some(node);
-        // Without reports, `leader` is the node that acknowledged the last write. That of the baseline is arbitrary.
+        // Without leader reports, `leader` is whoever acknowledged the last write: arbitrary before any request.
         let has_sent = self.acts.iter().any(|act| matches!(act, Act::Send { waits: true, .. }));
         let is_hidden = self.events.hides_leader;
         match last {
@@ -308,7 +308,7 @@ impl<'a> Translator<'a> {
         }
     }
 
-    /// An election whose cause the slice lacks only renames the leader.
+    /// Adds a wait for this election, unless the script has no fault that could have caused it.
     fn elect(&mut self, index: usize) {
         let election = &self.events.elections[index];
         if self.faults.iter().all(|fault| !fault.deposes) {
@@ -357,7 +357,7 @@ impl<'a> Translator<'a> {
             }
             _ => self.healthy(),
         };
-        // Without a failover, the fix may be to refuse it during the fault.
+        // In a system without failover, a correct fix may refuse this request during the fault, so do not retry it.
         let may_refuse =
             self.events.elections.is_empty() && self.faults.iter().any(|fault| fault.is_open);
         let retries = waits
@@ -371,12 +371,12 @@ impl<'a> Translator<'a> {
         Selection { nodes: Vec::new(), not: self.victims(None, |fault| fault.is_open) }
     }
 
-    /// If possible, its writes spare the key of the missing write.
+    /// Adds a burst of writes. If possible they avoid the key of the lost write, which they would overwrite.
     fn burst(&mut self, Burst { from, until, writes }: Burst) {
         let key = self.events.core.first().map(|index| &self.events.requests[*index].op.key);
         if let Some(write) = self.events.write_beside(self.plan, key) {
             self.advance(from);
-            // Without a failover to wait for, a node may refuse each of them.
+            // In a system without failover, a node may refuse all of these writes, so do not retry them.
             let within = if self.events.elections.is_empty() { Nanos::ZERO } else { SEND_WITHIN };
             self.acts.extend(vec![
                 Act::send(
@@ -406,7 +406,7 @@ impl<'a> Translator<'a> {
     fn finish(mut self) -> Vec<Act> {
         let last = self.slice.requests.last().map(|index| &self.events.requests[*index]);
         match (last, self.acts.last()) {
-            // A read at the others distinguishes a stale read from a lost write.
+            // Repeat the read at the healthy nodes, to distinguish a stale read from a lost write.
             (Some(read), Some(Act::Send { waits: true, .. }))
                 if read.is_read && self.is_away(read) =>
             {
