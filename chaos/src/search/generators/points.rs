@@ -1,6 +1,6 @@
 //! Injects a fault at each I/O point that a run has reached, into the node that reaches the point or into its peer.
 //!
-//! A script waits for the point. If no script can, and at assertions, a [replay](super::children) injects the fault.
+//! A script waits for the point. If no script can, and at assertions, a [child](super::children) run injects the fault.
 //!
 //! A *class* of points is a pair of consecutive I/O operations of one thread. A thread pool produces almost every pair,
 //! so a class on files is tried only if its first or its second operation is new in that position.
