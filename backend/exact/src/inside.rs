@@ -29,9 +29,10 @@ pub(super) fn settle(order: &Order) -> io::Result<Opened> {
     for folder in [&upper, &work, &root, &kept] {
         fs::create_dir(folder)?;
     }
-    // Without `redirect_dir`, renaming a directory of the host fails with EXDEV.
+    // Without `redirect_dir`, renaming a directory of the host fails with EXDEV. Without `index`, the first write to a file
+    // breaks its hard links.
     let layers = format!(
-        "redirect_dir=on,lowerdir=/,upperdir={},workdir={}",
+        "redirect_dir=on,index=on,lowerdir=/,upperdir={},workdir={}",
         upper.display(),
         work.display()
     );

@@ -21,7 +21,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 /// The version of our additions. Increase it when chaos needs a change to the kernel.
-pub const VERSION: u32 = 18;
+pub const VERSION: u32 = 19;
 
 /// The name of the kernel beside the program.
 const NAME: &str = "chaos-linux";

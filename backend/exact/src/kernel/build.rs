@@ -27,13 +27,14 @@ const HOOKS: &str = include_str!("../../kernel/hooks.diff");
 const CONFIG: &str = include_str!("../../kernel/config");
 
 /// Our files, and their places in the tree of Linux.
-const FILES: [(&str, &str); 34] = [
+const FILES: [(&str, &str); 36] = [
     (COMPILER, include_str!("../../kernel/cc.sh")),
     ("arch/um/include/shared/chaos.h", include_str!("../../kernel/chaos.h")),
     ("arch/um/include/shared/chaos_clock.h", include_str!("../../kernel/clock.h")),
     ("arch/um/include/shared/chaos_disk.h", include_str!("../../kernel/disk.h")),
     ("arch/um/include/shared/chaos_entry.h", include_str!("../../kernel/entry.h")),
     ("arch/um/include/shared/chaos_fast.h", include_str!("../../kernel/fast.h")),
+    ("arch/um/include/shared/chaos_overlay.h", include_str!("../../kernel/overlay.h")),
     ("arch/um/include/shared/chaos_stub.h", include_str!("../../kernel/stub.h")),
     ("arch/um/kernel/chaos.c", include_str!("../../kernel/chaos.c")),
     ("arch/um/kernel/chaos_channel.c", include_str!("../../kernel/channel.c")),
@@ -62,6 +63,7 @@ const FILES: [(&str, &str); 34] = [
     ("arch/um/os-Linux/skas/chaos_snapshot.c", include_str!("../../kernel/snapshot.c")),
     ("arch/um/os-Linux/skas/chaos_limits.c", include_str!("../../kernel/limits.c")),
     ("arch/um/os-Linux/skas/chaos_stubs.c", include_str!("../../kernel/stubs.c")),
+    ("fs/overlayfs/chaos_overlay.c", include_str!("../../kernel/overlay.c")),
 ];
 
 /// Nine tenths of Linux are drivers and other machines. `make` reads their `Kconfig` files, but not these.
