@@ -117,10 +117,14 @@ fn without_a_view_no_node_starts_and_the_advice_helps() {
     assert_eq!(ended.code(0).out, "node\n");
 }
 
-/// Lets root run a script that prepares the directory, and then runs a test in real time as a user.
-fn test_as(user: u32, home: &Home, script: &str, test: &[&str]) -> Ended {
+fn prepare(home: &Home, script: &str) {
     let prepared = Command::new("sh").args(["-ec", script]).current_dir(home.path()).status();
     assert!(prepared.unwrap().success());
+}
+
+/// Lets root run a script that prepares the directory, and then runs a test in real time as a user.
+fn test_as(user: u32, home: &Home, script: &str, test: &[&str]) -> Ended {
+    prepare(home, script);
     let mut command = Command::new(home.install(program(), "chaos"));
     command.args(["test", "--real-time", "-n3", "-j2", "--"]).args(test).current_dir(home.path());
     command.env("HOME", home.path()).env_remove("XDG_CACHE_HOME");
@@ -143,17 +147,37 @@ int main(void) {
     assert(creat("team/new", 0644) >= 0);
 }
 "#;
+const PREPARE_FILES: &str = "cc files.c -o files; mkdir index data team; touch index/one; echo old > data/a; ln data/a data/b";
 
 #[test(needs(Namespaces, UnprivilegedNamespaces, Program("cc")))]
 fn a_small_project_behaves_like_a_directory() {
     for user in [0, NOBODY] {
         let home = Home::new();
         home.write("files.c", FILES);
-        let script = format!(
-            "cc files.c -o files; mkdir index data team; touch index/one; echo old > data/a; ln data/a data/b
-            chown -R {user}:{user} .; chgrp 4242 team"
-        );
+        let script = format!("{PREPARE_FILES}; chown -R {user}:{user} .; chgrp 4242 team");
         test_as(user, &home, &script, &["./files"]).code(0);
+    }
+}
+
+#[test(slow, needs(Kernel, Program("cc")))]
+fn in_an_exact_run_only_a_write_to_a_large_mapped_file_is_unknown() {
+    for (size, code) in [("4", 0), ("3M", 2)] {
+        let home = Home::new();
+        home.write("files.c", FILES);
+        prepare(&home, &format!("{PREPARE_FILES}; truncate -s {size} data/a"));
+        let ended = home.chaos(&["test", "-n2", "--", "./files"]).code(code);
+        assert_eq!(ended.words().contains("`a` was opened for writing"), code == 2, "{ended}");
+        assert!(home.read("data/b").starts_with("old"));
+    }
+}
+
+#[test(needs(Namespaces, UnprivilegedNamespaces))]
+fn a_large_directory_keeps_its_hard_links() {
+    for user in [0, NOBODY] {
+        let script = format!(
+            "mkdir large; cd large; seq 300 | xargs touch; ln 1 link; chown -R {user}:{user} .."
+        );
+        test_as(user, &Home::new(), &script, &["echo new >> large/1; grep new large/link"]).code(0);
     }
 }
 

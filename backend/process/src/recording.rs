@@ -15,7 +15,7 @@ pub struct Recording {
     secrets: Vec<String>,
     /// A guest has none.
     #[serde(skip)]
-    written: Written,
+    pub(crate) written: Written,
 }
 
 impl Recording {

@@ -70,7 +70,7 @@ pub(crate) async fn execute_with(
     let first = execute_once(plan, arenas, launcher.clone(), limit, overtime.clone()).await;
     // The run's private view of the host's files may itself have caused an error, since an overlay differs from a
     // directory. The run is then repeated with more files copied.
-    if sparing.is_some_and(|layout| layout.copies_more_after(&first.0)) {
+    if sparing.is_some_and(|layout| layout.copies_more_after(&first.0, &first.1.written)) {
         return execute_once(plan, arenas, launcher, limit, overtime).await;
     }
     first

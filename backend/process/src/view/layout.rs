@@ -11,6 +11,7 @@ use super::project::{Copies, Project};
 use super::{at, upper};
 use crate::Ids;
 use crate::container::{directory_like, open_path, overlay};
+use chaos_plan::facts::written::Written;
 use chaos_property::Execution;
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
 use nix::unistd::{AccessFlags, access};
@@ -254,15 +255,14 @@ impl Layout {
         self.ids == Ids::All
     }
 
-    /// Whether later views could have more copies of the working directory than a view made now. Root needs none for
-    /// renaming a directory or for changing a file.
+    /// Whether later views could have more copies of the working directory than a view made now.
     pub(crate) fn may_copy_more(&self) -> bool {
-        !self.is_root() && !self.project.has_large_budget()
+        !self.project.has_large_budget()
     }
 
     /// See [`Project::raise_budget_after`].
-    pub(crate) fn copies_more_after(&self, execution: &Execution) -> bool {
-        self.project.raise_budget_after(execution)
+    pub(crate) fn copies_more_after(&self, execution: &Execution, written: &Written) -> bool {
+        self.project.raise_budget_after(execution, written, self.is_root())
     }
 
     pub(super) fn new_folder(&self) -> io::Result<PathBuf> {

@@ -5,6 +5,7 @@
 //! be changed. None of that affects a file in the upper layer, or a directory there that is marked as opaque.
 
 use crate::container::{directory_like, owner_like};
+use chaos_plan::facts::written::{Change, Written};
 use chaos_property::Execution;
 use nix::unistd::{AccessFlags, access};
 use rustix::fs::{XattrFlags, lgetxattr, llistxattr, lsetxattr};
@@ -78,15 +79,26 @@ impl Project {
         self.has_large_budget.load(Ordering::Relaxed)
     }
 
-    /// Lets later views copy more if a run with the usual budget has printed an error that an overlay causes. Returns
-    /// whether it has.
-    pub(super) fn raise_budget_after(&self, execution: &Execution) -> bool {
+    /// Lets later views copy more if a run with the usual budget has met a limit of the overlay, and returns whether it has.
+    /// Only a file with hard links shows that by itself. Otherwise a program must have printed the error, which root never gets.
+    pub(super) fn raise_budget_after(
+        &self,
+        execution: &Execution,
+        written: &Written,
+        is_root: bool,
+    ) -> bool {
         let mut texts = execution.nodes.iter().map(|node| &node.stderr).chain(&execution.trouble);
+        let has_error = |text: &String| {
+            let text = text.to_ascii_lowercase();
+            LIMITS.iter().any(|error| text.contains(error))
+        };
+        let breaks_link = |(name, change): (&String, &Change)| {
+            let original = self.path.join(name).symlink_metadata();
+            matches!(change, Change::Content(_) | Change::Withheld(_) | Change::TooLarge(_))
+                && original.is_ok_and(|file| file.is_file() && file.nlink() > 1)
+        };
         let has_met_limit = self.small.len() < self.entries.len()
-            && texts.any(|text| {
-                let text = text.to_ascii_lowercase();
-                LIMITS.iter().any(|error| text.contains(error))
-            });
+            && (written.0.iter().any(breaks_link) || !is_root && texts.any(has_error));
         self.has_large_budget.fetch_or(has_met_limit, Ordering::Relaxed);
         has_met_limit
     }
