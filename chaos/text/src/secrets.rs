@@ -2,7 +2,7 @@
 //!
 //! Programs shorten, wrap and split values, so the search is for *fragments*: any eight consecutive characters of a secret, or
 //! all of a shorter one. Each character may have any spelling that `spellings` reads. A terminal's escape sequences may stand
-//! between them, because reports remove those.
+//! between them, because reports remove those. So may white space, as in wrapped text or a dump of `od -c`.
 //!
 //! At each position of a text the search reads at most one fragment, so its time is linear in the text.
 
@@ -32,6 +32,8 @@ const COMMON_WORDS: [&str; 14] = [
 ];
 /// The number of bytes by which `Secrets::starts` rejects a position.
 const START: usize = 4;
+/// The most white space between two characters of a fragment: a line break and its indentation.
+const LONGEST_GAP: usize = 32;
 
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Fragment {
@@ -136,10 +138,15 @@ impl Secrets {
         // The C1 controls begin with 0xc2.
         let may_escape =
             |byte: &u8| ESCAPES.contains(byte) || matches!(byte, 7 | 14 | 15 | 27 | 0xc2);
+        let has_start = |start: &[u8; START]| {
+            self.starts[slot(*start) / 64] & (1 << (slot(*start) % 64)) != 0
+                || start.iter().any(may_escape)
+        };
         self.has_short
             || bytes.first_chunk().is_some_and(|start| {
-                self.starts[slot(*start) / 64] & (1 << (slot(*start) % 64)) != 0
-                    || start.iter().any(may_escape)
+                has_start(start)
+                    || start.iter().any(u8::is_ascii_whitespace)
+                        && start_without_gaps(bytes).is_some_and(|start| has_start(&start))
             })
     }
 
@@ -153,6 +160,9 @@ impl Secrets {
                 spellings::read(rest, &mut readings);
                 if depth > 0 && after_escapes(rest).len() < rest.len() {
                     spellings::read(after_escapes(rest), &mut readings);
+                }
+                if depth > 0 && gap(rest.as_bytes()) > 0 {
+                    spellings::read(&rest[gap(rest.as_bytes())..], &mut readings);
                 }
                 let candidates = &self.fragments[first..last];
                 for (next, rest) in readings.drain(..) {
@@ -177,6 +187,21 @@ impl Secrets {
         }
         best
     }
+}
+
+/// The length of the white space with which these bytes begin, up to [`LONGEST_GAP`].
+fn gap(bytes: &[u8]) -> usize {
+    bytes.iter().take(LONGEST_GAP).take_while(|byte| byte.is_ascii_whitespace()).count()
+}
+
+/// The first bytes of a text that begins with a visible one, without the white space between them.
+fn start_without_gaps(mut bytes: &[u8]) -> Option<[u8; START]> {
+    let mut start = [0; START];
+    for byte in &mut start {
+        *byte = *bytes.split_off_first().filter(|first| !first.is_ascii_whitespace())?;
+        bytes = &bytes[gap(bytes)..];
+    }
+    Some(start)
 }
 
 /// A multiplicative hash of 16 bits.
@@ -257,6 +282,14 @@ mod tests {
     }
 
     #[test]
+    fn a_secret_is_hidden_if_white_space_splits_it() {
+        let secret = ["made-up-0123456789"];
+        assert_eq!(hidden("is made-up\n  -012345\n  6789.", &secret), "is ***\n\n.");
+        assert_eq!(hidden("0000   m   a   d   e   -   u   p   -   0\n", &secret), "0000   ***\n");
+        assert_eq!(hidden("made - up 0123 456", &secret), "made - up 0123 456");
+    }
+
+    #[test]
     fn no_part_stays_of_secrets_that_overlap_or_were_cut() {
         let secrets = ["", "0123", "0123456789/a", "9/abc"];
         assert_eq!(hidden("<0123456789/abc>", &secrets), "<***>");
@@ -268,7 +301,7 @@ mod tests {
     fn eight_characters_of_a_secret_are_hidden_and_seven_stay() {
         for (text, shown) in [
             ("'made-up-0123...bcdefghijklmn' == 'x'", "'***...***' == 'x'"),
-            ("made-up-01234\n  56789abcdefghijklmn", "***\n  ***"),
+            ("made-up-01234\n  56789abcdefghijklmn", "***\n"),
             ("?a=up%2D0123%34&b=up-0123", "?a=***&b=up-0123"),
         ] {
             assert_eq!(hidden(text, &["made-up-0123456789abcdefghijklmn"]), shown);
