@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Exact runs: a block device in memory with a volatile write cache. backend/process/src/process/volumes.rs has the fault model
+ * Exact runs: a block device in memory with a volatile write cache. backend/process/src/volumes.rs has the fault model
  * and decides what each fault does.
  *
  * A write changes the disk's pages at once, and leaves the old content in an undo log. A flush empties the log.

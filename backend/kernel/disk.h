@@ -25,7 +25,7 @@ void chaos_accessed(struct file *file, bool writes);
 void chaos_mapped(struct file *file, unsigned long prot, unsigned long flags);
 
 /*
- * The ioctls of /dev/chaos-disk, where each open file is one disk. backend/process/src/sys/disk.rs has the same
+ * The ioctls of /dev/chaos-disk, where each open file is one disk. backend/sys/src/disk.rs has the same
  * numbers and structures, and says what each does.
  */
 enum {

@@ -33,7 +33,7 @@ struct flow {
 	u32 protocol;
 };
 
-/* The destination of a SYN or a datagram. backend/process/src/sys/switch.rs has the same structure. */
+/* The destination of a SYN or a datagram. backend/sys/src/switch.rs has the same structure. */
 struct contact {
 	__be32 sender;
 	struct in6_addr address;

@@ -5,7 +5,7 @@
  * A switch in the tester needs five system calls for each frame. Here the tester only decides: it forecasts what will
  * happen to the next frames of a link, and this file does that to them. A frame without a forecast waits until the
  * tester has made one, which takes no virtual time. When the rules of the links change, the tester recalls all
- * forecasts, and learns how much of each was used. backend/process/src/sys/switch.rs has the same numbers and structures.
+ * forecasts, and learns how much of each was used. backend/sys/src/switch.rs has the same numbers and structures.
  */
 
 #include <linux/etherdevice.h>

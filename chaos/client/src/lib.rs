@@ -8,18 +8,18 @@
 #![allow(unreachable_pub, reason = "`pub` says what a module offers to the others")]
 #![allow(missing_docs, reason = "only the other crates of chaos use it")]
 
-mod giving_up;
 mod history;
 mod numbers;
 mod operation;
 pub mod padding;
 mod session;
+mod stored;
 
-pub use giving_up::GaveUp;
 pub use history::{Recorder, SharedTexts};
 pub use numbers::{Clients, Sessions, sessions};
 pub use operation::{PlannedOperation, Timeouts};
 pub use session::{Attempt, Completion, Session, Todo};
+pub use stored::{GaveUp, lacks_response};
 
 use chaos_node::OperationId;
 

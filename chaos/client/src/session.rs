@@ -165,7 +165,7 @@ impl fmt::Display for Setback {
             Setback::Redirect(from, to) => write!(f, "{from} redirects to {to}"),
             Setback::NoLeader(node) => write!(f, "{node} is not the leader, and names none"),
             Setback::NoConnection(node) => write!(f, "no connection to {node}"),
-            Setback::NoAnswer(node) => write!(f, "no answer from {node}"),
+            Setback::NoAnswer(node) => write!(f, "{} from {node}", crate::stored::NO_RESPONSE),
             Setback::Said(reason) | Setback::Unexplained(reason) => write!(f, "{reason}"),
         }
     }

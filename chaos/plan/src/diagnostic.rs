@@ -186,7 +186,7 @@ diagnostics! {
     => ("a failure may not be the accepted `{id}`, because its control without those faults was inconclusive"),
     fix: "Run the workload with `faults: []` to see why";
 
-    /// An id in `accept` is from an earlier release, and covers several different crashes.
+    /// An id in `accept` covers several different crashes.
     Unknown "accepted-id-ambiguous" AcceptedIdAmbiguous { id: String, narrower: Vec<String> }
     => ("the accepted `{id}` covers different crashes: `{}`", narrower.join("`, `")),
     fix: "Replace it in `accept` by the ids of the crashes that you accept";
@@ -498,7 +498,7 @@ diagnostics! {
     => ("{detail}"),
     fix: "Merge again with all shards";
 
-    /// An older release stored this warning without a code.
+    /// A stored campaign has this warning as text, without a code.
     Warning "older-release" OlderRelease { text: String }
     => ("{text}"),
     fix: "Run a new campaign to get the code";
@@ -628,7 +628,7 @@ diagnostics! {
     => ("{} had no verdict because the machine stalled, and {} executed again", count(*runs, "run"), if *runs == 1 { "was" } else { "were" }),
     fix: "If this is frequent, stop other programs or lower `-j`";
 
-    /// An earlier release repeated a run that recovered late, and stored only the repetition.
+    /// A stored campaign repeated a run that recovered late, and has only the repetition.
     Note "repeated-alone" RepeatedAlone
     => ("some runs recovered late while they waited for a CPU, so they were repeated alone"),
     fix: "Run a new campaign";

@@ -9,6 +9,7 @@ use chaos_check::explanation::words::{count, span};
 use chaos_node::{Nanos, NodeId, Observation, Reply, Value};
 use chaos_plan::facts::steps::{Io, NO_TIMERS, TIMERS};
 use chaos_plan::faults::kill;
+use chaos_plan::plan::stored::specific_effect;
 use chaos_plan::vocabulary;
 use chaos_property::{FaultRecord, OutageKind};
 use std::collections::BTreeSet;
@@ -165,8 +166,7 @@ fn input(graph: &Graph<'_>, position: usize) -> Vec<Line> {
                 .filter(|end| *end > step.time)
                 .map(|end| format!(", for {}", span(end - step.time)));
             let effect =
-                fault.effect.as_ref().filter(|effect| effect.contains(':') || effect.contains('`'));
-            let effect = effect.map_or_default(|effect| format!(" ({})", clipped(effect, 140)));
+                specific_effect(fault).map_or_default(|text| format!(" ({})", clipped(text, 140)));
             vec![styled(
                 Style::Did,
                 clipped(&fault.what, 160)

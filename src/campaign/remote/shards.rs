@@ -195,11 +195,11 @@ impl<'a> Shards<'a> {
         now: Duration,
     ) -> Result<(), EngineError> {
         let since = self.backoff.take().map_or(now, |(since, _)| since);
+        // A refused connection counts too, because the last poll could connect.
         let may_pass = |why: &str| {
             self.open.values().any(|shard| shard.was_submitted)
                 || is_transient(why)
-// The last poll could connect.
-|| why.contains("connection")
+                || why.contains("connection")
         };
         match engine.submit(lost) {
             Err(EngineError::Cluster(why)) if may_pass(&why) && now < since + LEASE => {

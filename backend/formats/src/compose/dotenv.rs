@@ -68,12 +68,15 @@ impl EnvFile<'_> {
                 (value.split(" #").next().unwrap_or_default().trim_end().to_owned(), rest)
             }
         };
-        let value = with.expand(&template, &[self.outer[0], self.outer[1], defined]).map_err(
-            |why| match why.contains("${") {
-                true => format!("`{name}` has an invalid `${{`; put the value in single quotes"),
-                false => why,
-            },
-        );
+        let value =
+            with.expand(&template, &[self.outer[0], self.outer[1], defined]).map_err(|why| {
+                match with.is_malformed {
+                    true => {
+                        format!("`{name}` has an invalid `${{`; put the value in single quotes")
+                    }
+                    false => why,
+                }
+            });
         Ok((name, Some(value?), rest))
     }
 }

@@ -111,11 +111,10 @@ impl Project {
         let read = loader.model(&paths, directory).and_then(|model| {
             services(&mut loader, &model, selection).map_err(|why| format!("{main}: {why}"))
         });
-        let (problems, variables) = (loader.with.problems, loader.with.used);
+        let variables::Interpolator { problems, used: variables, unset, .. } = loader.with;
         // A variable that is not set is often the cause of a malformed value.
         let (services, disabled) = read.map_err(|why| {
-            let unset = problems.warnings.iter().filter(|it| it.starts_with(variables::UNSET));
-            let causes = problems.errors.iter().chain(unset).take(3);
+            let causes = problems.errors.iter().chain(&unset).take(3);
             causes.fold(why, |all, cause| all + "; " + cause)
         })?;
         Ok(Project { name, files: paths, services, disabled, problems, variables })

@@ -9,9 +9,6 @@ const DEEPEST: usize = 32;
 /// each line of a file.
 const MOST_BYTES: usize = 16 << 20;
 
-/// How the warning about a variable that is not set begins.
-pub(super) const UNSET: &str = "the variable";
-
 pub(super) type Variables = BTreeMap<String, String>;
 
 /// The state of interpolation across all files of a project.
@@ -21,6 +18,10 @@ pub(super) struct Interpolator {
     pub(super) problems: Problems,
     /// The variables that the project has read, with their values.
     pub(super) used: BTreeSet<(String, String)>,
+    /// The warnings about variables that are not set, which `problems` has too.
+    pub(super) unset: BTreeSet<String>,
+    /// Whether an expansion has failed because of its syntax, and not because of a limit.
+    pub(super) is_malformed: bool,
 }
 
 /// The length of the variable name that `text` starts with.
@@ -70,6 +71,11 @@ impl Interpolator {
         }
     }
 
+    fn malformed(&mut self, expression: &str) -> String {
+        self.is_malformed = true;
+        format!("`${{{expression}}}` is not a variable; write `$$` for a dollar sign")
+    }
+
     fn nested(
         &mut self,
         template: &str,
@@ -85,6 +91,7 @@ impl Interpolator {
             let (expression, length) = match name_length(after) {
                 0 if after.starts_with('{') => {
                     let end = closing_brace(after).or_else(|| after.rfind('}'));
+                    self.is_malformed |= end.is_none();
                     let end = end.ok_or("`${` is not closed; write `$$` for a dollar sign")?;
                     (&after[1..end], end + 1)
                 }
@@ -112,19 +119,17 @@ impl Interpolator {
         let value = self.lookup(name, scopes)?;
         let value = value.filter(|value| !(modifier.starts_with(':') && value.is_empty()));
         let mut argument = modifier.trim_prefix(':').chars();
-        let invalid =
-            || format!("`${{{expression}}}` is not a variable; write `$$` for a dollar sign");
         match (argument.next(), value) {
-            _ if name.is_empty() || modifier == ":" => Err(invalid()),
+            _ if name.is_empty() || modifier == ":" => Err(self.malformed(expression)),
             (None | Some('-' | '?'), Some(value)) => Ok(value),
             (Some('-'), None) | (Some('+'), Some(_)) => {
                 self.nested(argument.as_str(), scopes, depth + 1)
             }
             (Some('+'), None) => Ok(String::new()),
             (None, None) => {
-                self.problems
-                    .warnings
-                    .insert(format!("{UNSET} `{name}` is not set, so it is empty"));
+                let warning = format!("the variable `{name}` is not set, so it is empty");
+                self.unset.insert(warning.clone());
+                self.problems.warnings.insert(warning);
                 Ok(String::new())
             }
             (Some('?'), None) => {
@@ -133,7 +138,7 @@ impl Interpolator {
                 self.problems.errors.insert(unset + argument.as_str());
                 Ok(String::new())
             }
-            (Some(_), _) => Err(invalid()),
+            (Some(_), _) => Err(self.malformed(expression)),
         }
     }
 }

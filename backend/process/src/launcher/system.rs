@@ -303,7 +303,7 @@ impl Software for Installed {
         }
         let first = ends.first()?;
         let why = first.error.as_deref().unwrap_or("without a reason");
-        let advice = if why.contains("no answer") {
+        let advice = if chaos_client::lacks_response(first) {
             "; if writes are slow, lower `rate` or raise `timeouts`"
         } else {
             ""

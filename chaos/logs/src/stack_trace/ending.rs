@@ -33,22 +33,6 @@ pub(super) enum Exit {
     Unknown,
 }
 
-impl Exit {
-    pub(super) fn of(status: &str) -> Exit {
-        let Some(number) = status.split(' ').find_map(|word| word.parse().ok()) else {
-            return Exit::Unknown;
-        };
-        let signal = match number {
-            _ if status.starts_with("signal") => number,
-            // A shell or a container reports the signal of its child so.
-            129..160 => number - 128,
-            _ => return Exit::Code(number),
-        };
-        // SIGILL, SIGTRAP and SIGABRT.
-        if (4..=6).contains(&signal) { Exit::Abort } else { Exit::Signal }
-    }
-}
-
 pub(super) struct Ending<'a> {
     pub(super) exit: Exit,
     pub(super) lines: &'a [&'a str],

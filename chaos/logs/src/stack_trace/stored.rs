@@ -1,9 +1,27 @@
-//! The keys of earlier releases. Users have committed them in ids, so these rules must not change.
+//! The exit status of a crash, which is stored in words, and the keys of earlier releases. Users have committed those keys in
+//! ids, so their rules must not change.
 
+use super::ending::Exit;
 use super::parse::Trace;
 use super::{Frame, error_class, name, status_key};
 use crate::crash_reports::{OOM_KILLED, Report};
 use chaos_property::Crash;
+
+impl Exit {
+    pub(super) fn of(status: &str) -> Exit {
+        let Some(number) = status.split(' ').find_map(|word| word.parse().ok()) else {
+            return Exit::Unknown;
+        };
+        let signal = match number {
+            _ if status.starts_with("signal") => number,
+            // A shell or a container reports the signal of its child so.
+            129..160 => number - 128,
+            _ => return Exit::Code(number),
+        };
+        // SIGILL, SIGTRAP and SIGABRT.
+        if (4..=6).contains(&signal) { Exit::Abort } else { Exit::Signal }
+    }
+}
 
 /// Parts of the paths of libraries and runtimes.
 const LIBRARIES: [&str; 10] = [

@@ -1,4 +1,4 @@
-//! `faults.jsonl` of earlier releases, which stated the details of a fault only in its description.
+//! The sentences of `faults.jsonl`. Earlier releases stated the details of a fault only there.
 
 use crate::faults::{http, unsupported, upgrade};
 use crate::plan::script::Act;
@@ -26,6 +26,11 @@ pub fn with_detail(mut record: FaultRecord, plan: &Plan) -> FaultRecord {
     let point = watched(plan).find(|point| what.ends_with(&point.to_string()));
     detail.point = peer.or(victims.first().copied()).zip(point.map(IoPoint::class));
     record
+}
+
+/// The stored effect of a fault, if it names a node, a file, a command or the links. The others only count or repeat the fault.
+pub fn specific_effect(record: &FaultRecord) -> Option<&str> {
+    record.effect.as_deref().filter(|effect| effect.contains([':', '`']))
 }
 
 fn watched(plan: &Plan) -> impl Iterator<Item = &IoPoint> {

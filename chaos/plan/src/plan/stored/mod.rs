@@ -8,7 +8,7 @@ mod plan;
 mod rules;
 mod target;
 
-pub use faults::with_detail;
+pub use faults::{specific_effect, with_detail};
 pub use plan::PLAN_VERSION;
 pub use rules::Rules;
 pub(crate) use target::TargetFile;

@@ -1,7 +1,15 @@
-//! Why a client gave up on an operation.
+//! What the error of an operation in a history says: why its client gave up.
 //!
 //! The public format of histories has no field for that, so it is a tag before the error. A node's own reason that
 //! looks like a tag is quoted, so no text of a node can pass for one.
+
+/// Begins the reason for an attempt without a response.
+pub(super) const NO_RESPONSE: &str = "no answer";
+
+/// Whether the last attempt of an operation got no response.
+pub fn lacks_response(end: &chaos_checker::Event) -> bool {
+    end.error.as_ref().is_some_and(|error| error.contains(NO_RESPONSE))
+}
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum GaveUp {
