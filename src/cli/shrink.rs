@@ -28,7 +28,6 @@ use chaos::text::one_line;
 use chaos::world::{World, WorldKind};
 use chaos_checker::Budget;
 use chaos_node::Nanos;
-use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -65,14 +64,7 @@ pub(super) fn shrink(
         .as_deref()
         .map(|file| Ok((file, workloads::from_file(file, targets)?)))
         .transpose()?;
-    let needs = WorldNeeds {
-        coverage: None,
-        options: &args.world,
-        jobs: args.jobs,
-        run_timeout: None,
-        systems: vec![&plan.target],
-        sizes: BTreeSet::from([plan.nodes]),
-    };
+    let needs = WorldNeeds::of(plan, &args.world, args.jobs);
     let name = format!("shrunk-{}", plan.id.workload);
     let (world, out) = needs.open(targets, || folders::create(&args.out, &name))?;
     let world = &*world;

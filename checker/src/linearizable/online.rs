@@ -141,12 +141,6 @@ impl Kind {
         }
         Ok(prefix.finish(&self)?)
     }
-
-    /// Whether the model has a faster algorithm that needs the whole history: sets, logs and collections.
-    #[must_use]
-    pub fn looks_ahead(self) -> bool {
-        matches!(self, Kind::Log | Kind::Set | Kind::Queue | Kind::Stack | Kind::PriorityQueue)
-    }
 }
 
 /// What an operation does to the state.

@@ -11,7 +11,6 @@ use chaos::plan::Plan;
 use chaos::shrink::{Deadline, Goal, Interrupt, Shrunk, another_seed, shrink_to};
 use chaos::targets::Targets;
 use chaos::world::World;
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// How long to look for a seed that fails: first in the simulator, then in deterministic mode (`--exact`).
@@ -48,15 +47,7 @@ fn again_in<'t>(
     (interrupt, limit): (&Interrupt, Duration),
     progress: &mut dyn FnMut(&Plan),
 ) -> Option<Again<'t>> {
-    let needs = WorldNeeds {
-        coverage: None,
-        options: &options,
-        jobs: None,
-        run_timeout: None,
-        systems: vec![&plan.target],
-        sizes: BTreeSet::from([plan.nodes]),
-    };
-    let world = needs.deterministic(targets).ok()??;
+    let world = WorldNeeds::of(plan, &options, None).deterministic(targets).ok()??;
     let search = Deadline::after(limit, interrupt);
     let plan = if options.exact { options.machine.assign(plan.clone(), 0) } else { plan.clone() };
     let plan = another_seed(&plan, goal, &*world, targets, &search)?;

@@ -4,7 +4,7 @@ use crate::campaign::config::options::{IsolationOption, WorldOptions};
 use crate::campaign::failure::Failure;
 use crate::platform;
 use crate::report::folder::read_world;
-use chaos::plan::TargetPlan;
+use chaos::plan::{Plan, TargetPlan};
 use chaos::targets::Targets;
 use chaos::world::sim::Simulator;
 use chaos::world::{World, WorldKind};
@@ -38,7 +38,13 @@ impl WorldOptions {
     }
 }
 
-impl WorldNeeds<'_> {
+impl<'a> WorldNeeds<'a> {
+    /// The needs of a command that executes only this plan and its variants.
+    pub fn of(plan: &'a Plan, options: &'a WorldOptions, jobs: Option<NonZeroUsize>) -> Self {
+        let (systems, sizes) = (vec![&plan.target], BTreeSet::from([plan.nodes]));
+        WorldNeeds { options, jobs, run_timeout: None, systems, sizes, coverage: None }
+    }
+
     /// Opens the simulator or the deterministic backend (`--exact`). None if the options select real processes.
     pub fn deterministic<'t>(
         &self,

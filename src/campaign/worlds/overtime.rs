@@ -116,14 +116,7 @@ impl<'t> RealTime<'t> {
     /// Executes a plan in virtual time, to learn sooner whether the cluster recovers. Stops when the real-time `run` ends.
     fn try_exact(&self, plan: &Plan, stage: Stage, run: &Weak<Plan>) {
         let options = WorldOptions { exact: true, ..WorldOptions::default() };
-        let needs = WorldNeeds {
-            coverage: None,
-            options: &options,
-            jobs: Some(std::num::NonZeroUsize::MIN),
-            run_timeout: None,
-            systems: vec![&plan.target],
-            sizes: BTreeSet::from([plan.nodes]),
-        };
+        let needs = WorldNeeds::of(plan, &options, Some(std::num::NonZeroUsize::MIN));
         let Ok(Some(world)) = needs.deterministic(self.targets) else { return };
         let schedule = |index: usize| {
             reschedule(plan.clone(), Fork::Start, plan.id.seed.wrapping_add(index as u64))

@@ -212,14 +212,7 @@ fn name_new_files(saved: &SavedRun, end: &CampaignEnd) {
 }
 
 pub(super) fn needs<'a>(args: &'a ReplayArgs, plan: &'a Plan) -> WorldNeeds<'a> {
-    WorldNeeds {
-        coverage: None,
-        options: &args.world,
-        jobs: args.jobs,
-        run_timeout: None,
-        systems: vec![&plan.target],
-        sizes: BTreeSet::from([plan.nodes]),
-    }
+    WorldNeeds::of(plan, &args.world, args.jobs)
 }
 
 /// Looks at a node at a moment of a saved run.

@@ -23,7 +23,6 @@ use chaos::text;
 use chaos::text::listed;
 use chaos::world::WorldKind;
 use chaos_property::Repeat;
-use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
@@ -60,16 +59,7 @@ pub(super) fn why(mut args: WhyArgs, targets: &Targets) -> Result<ExitCode, Fail
     )?;
     containers::pin(&mut plan.target, &options, Path::new("reports"))?;
     let plan = &plan;
-    let (systems, sizes) = (vec![&plan.target], BTreeSet::from([plan.nodes]));
-    let needs = WorldNeeds {
-        coverage: None,
-        options: &options,
-        jobs: args.jobs,
-        run_timeout: None,
-        systems,
-        sizes,
-    };
-    let world = &needs.exact(targets)?;
+    let world = &WorldNeeds::of(plan, &options, args.jobs).exact(targets)?;
     let interrupt = &interrupt_on_signals().unavailable()?;
     complain(&text::one_line(&format!("{}: {}", violation.property, violation.summary)));
     let Some(execution) = &execute(plan, world, targets, interrupt) else {

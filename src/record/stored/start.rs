@@ -82,35 +82,21 @@ impl From<StoredStart> for CampaignStart {
 
 impl From<CampaignStart> for StoredStart {
     fn from(start: CampaignStart) -> StoredStart {
-        let CampaignStart {
-            workload,
-            workloads,
-            runs,
-            jobs,
-            seed,
-            world,
-            diagnostics,
-            deny_warnings,
-            versions,
-            out,
-            marks,
-            kind,
-        } = start;
         let common = StoredStart {
-            workload,
-            workloads,
-            runs,
-            jobs,
-            seed,
-            world,
-            diagnostics,
-            deny_warnings,
-            versions,
-            out,
-            marks,
+            workload: start.workload,
+            workloads: start.workloads,
+            runs: start.runs,
+            jobs: start.jobs,
+            seed: start.seed,
+            world: start.world,
+            diagnostics: start.diagnostics,
+            deny_warnings: start.deny_warnings,
+            versions: start.versions,
+            out: start.out,
+            marks: start.marks,
             ..StoredStart::default()
         };
-        match kind {
+        match start.kind {
             CampaignKind::Search { regressions, recipe } => {
                 StoredStart { regressions, recipe, ..common }
             }

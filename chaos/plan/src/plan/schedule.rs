@@ -188,17 +188,14 @@ impl Plan {
         if let Ending::Tour(items) = &self.schedule.ending { items } else { &[] }
     }
 
-    pub fn set_tour(&mut self, tour: Vec<Vec<NodeId>>) {
+    #[must_use]
+    pub fn with_tour(mut self, tour: Vec<Vec<NodeId>>) -> Plan {
         if !tour.is_empty() {
             self.schedule.ending = Ending::Tour(tour);
         } else if !self.tour().is_empty() {
             self.schedule.ending = Ending::None;
         }
-    }
-
-    #[must_use]
-    pub fn with_tour(self, tour: Vec<Vec<NodeId>>) -> Plan {
-        self.edited(|plan| plan.set_tour(tour))
+        self
     }
 
     pub fn faults_mut(&mut self) -> &mut [PlannedFault] {

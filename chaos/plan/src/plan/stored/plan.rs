@@ -150,6 +150,7 @@ fn is_get(read: &String) -> bool {
 impl From<Plan> for PlanFile {
     fn from(plan: Plan) -> PlanFile {
         let Plan { id, target, nodes, load, schedule, oracle, baseline, exact } = plan;
+        let baseline = BaselineFile::new(baseline, &load, &schedule);
         let (faults, script) = match schedule.faults {
             Faults::None => Default::default(),
             Faults::Timetable(faults) => (faults, Vec::new()),
@@ -163,12 +164,6 @@ impl From<Plan> for PlanFile {
         let PlanId { workload, seed, lineage, rules } = id;
         let ExactPlan { boot, noise, machine, preemption } = exact;
         let ClientPolicy { timeouts, retries, sticky } = load.policy;
-        let baseline = BaselineFile::new(baseline, &load, schedule.start, schedule.wait);
-        let baseline = BaselineFile {
-            silence: schedule.silence,
-            ignores_roles: schedule.ignores_roles,
-            ..baseline
-        };
         PlanFile {
             version: PLAN_VERSION,
             workload,
@@ -217,7 +212,8 @@ impl From<Plan> for PlanFile {
 }
 
 impl BaselineFile {
-    fn new(baseline: Baseline, load: &Load, start: Start, wait: Wait) -> BaselineFile {
+    fn new(baseline: Baseline, load: &Load, schedule: &Schedule) -> BaselineFile {
+        let Schedule { start, wait, silence, ignores_roles, .. } = *schedule;
         BaselineFile {
             keys: baseline.keys,
             operations: baseline.operations,
@@ -240,7 +236,8 @@ impl BaselineFile {
             stays_recent: start.stays_recent,
             timed_keys: load.timed_keys,
             tries_each_node: load.read_nodes == ReadNodes::AnyThenEach,
-            ..BaselineFile::default()
+            silence,
+            ignores_roles,
         }
     }
 
