@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 const LAYERS: &str = "
     quantities interrupt names vocabulary property allowed_loss world_kind stage sample diagnostic
     faults plan targets validation facts
-    crash_reports election stack_trace
+    stored crash_reports election stack_trace
     properties check finding explanation
     nemesis driver world
     experiment search shrink seeds simulation";

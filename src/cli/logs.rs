@@ -11,7 +11,7 @@ use anyhow::{Context, anyhow};
 use chaos::check::Outcome;
 use chaos::explanation::Run;
 use chaos::explanation::columns::{self, Look};
-use chaos::text::{Paint, one_line, without_ci_commands};
+use chaos::text::{one_line, without_ci_commands};
 use chaos_node::Nanos;
 use chaos_story::Story;
 use std::io::{self, Write};
@@ -98,7 +98,7 @@ pub(super) fn look(args: &LookArgs) -> Look {
         colours: match args.color.unwrap_or(ColourArg::Auto) {
             ColourArg::Always => true,
             ColourArg::Never => false,
-            ColourArg::Auto => Paint::of_stdout().colours,
+            ColourArg::Auto => crate::report::stdout_paint().colours,
         },
     }
 }

@@ -34,4 +34,4 @@ pub use stored::journal::{
     Journal, RunsFile, Took, begun, ended, is_running, start_of, whole_lines,
 };
 pub use stored::regressions::{REGRESSIONS, read as read_regressions, write as write_regressions};
-pub use terminal::Terminal;
+pub use terminal::{Terminal, stdout_paint};

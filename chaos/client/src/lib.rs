@@ -19,7 +19,7 @@ pub use history::{Recorder, SharedTexts};
 pub use numbers::{Clients, Sessions, sessions};
 pub use operation::{PlannedOperation, Timeouts};
 pub use session::{Attempt, Completion, Session, Todo};
-pub use stored::{GaveUp, lacks_response};
+pub use stored::{GaveUp, after_node, lacks_response};
 
 use chaos_node::OperationId;
 

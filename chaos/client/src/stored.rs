@@ -11,6 +11,11 @@ pub fn lacks_response(end: &chaos_checker::Event) -> bool {
     end.error.as_ref().is_some_and(|error| error.contains(NO_RESPONSE))
 }
 
+/// What an error says after the name of its node, which is equal for nodes that respond alike.
+pub fn after_node(error: &str, node: chaos_node::NodeId) -> &str {
+    error.split_once(&node.to_string()).map_or(error, |(_, rest)| rest)
+}
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum GaveUp {
     /// It must not send the request again.
@@ -32,6 +37,11 @@ impl GaveUp {
     /// None if the operation succeeded, or a node refused it.
     pub fn of(end: &chaos_checker::Event) -> Option<GaveUp> {
         GaveUp::decode(end.error.as_deref()?)
+    }
+
+    /// An error without this tag.
+    pub fn removed_from(self, error: &str) -> &str {
+        error.strip_prefix(self.tag()).map_or(error, |rest| rest.trim_start_matches(": "))
     }
 
     fn decode(error: &str) -> Option<GaveUp> {

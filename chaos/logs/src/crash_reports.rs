@@ -11,11 +11,6 @@ use chaos_text::text::without_colours;
 use regex_lite::Regex;
 use std::borrow::Cow;
 
-/// The [status](Crash::status) of a crash that was only seen in the log.
-pub const STILL_RUNNING: &str = "still running";
-/// That of a container that exceeded its limit of memory. Its last line says by how much.
-pub const OOM_KILLED: &str = "OOM kill";
-
 /// Bytes of the log that are kept from the first line of a crash report.
 const EXCERPT: usize = 4 << 10;
 
@@ -268,7 +263,7 @@ impl CrashScanner {
             return;
         };
         if !Report::all(&excerpt).next().is_some_and(|report| report.is_allowed(&self.allowed)) {
-            let (status, last_words) = (STILL_RUNNING.to_owned(), excerpt.trim_end().to_owned());
+            let (status, last_words) = (crate::stored::logged(), excerpt.trim_end().to_owned());
             self.found = Some(Crash { time, status, last_words });
         }
     }

@@ -8,3 +8,4 @@
 pub mod crash_reports;
 pub mod election;
 pub mod stack_trace;
+pub mod stored;

@@ -499,7 +499,7 @@ diagnostics! {
     fix: "Merge again with all shards";
 
     /// A stored campaign has this warning as text, without a code.
-    Warning "older-release" OlderRelease { text: String }
+    Warning "older-release" Uncoded { text: String }
     => ("{text}"),
     fix: "Run a new campaign to get the code";
 
@@ -681,7 +681,7 @@ impl Diagnostic {
                 | Diagnostic::NeverResponded { .. }
                 | Diagnostic::PromiseUnmatched { .. }
                 | Diagnostic::OperationUntested { .. }
-                | Diagnostic::OlderRelease { .. }
+                | Diagnostic::Uncoded { .. }
         )
     }
 

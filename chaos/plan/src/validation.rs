@@ -81,12 +81,24 @@ impl Plan {
             let valid = invariant.validate(self.oracle.invariants[..index].iter());
             valid.map_err(|error| format!("invariants[{index}]: {error}"))?;
         }
+        self.check_start()?;
         self.check_template()?;
         self.check_noise()?;
         self.check_clients()?;
         self.check_faults()?;
         self.check_drill()?;
         self.check_script()
+    }
+
+    fn check_start(&self) -> Result<(), String> {
+        let lacks_upgrade = self.target.server().is_some_and(|server| {
+            server.compose.is_none()
+                && (1..=self.nodes).all(|node| server.upgrade_of(NodeId(node)).is_none())
+        });
+        if self.schedule.start.is_upgraded && lacks_upgrade {
+            return Err("baseline.starts_upgraded: the target has no `upgrade`".to_owned());
+        }
+        Ok(())
     }
 
     fn check_template(&self) -> Result<(), String> {
@@ -169,6 +181,7 @@ impl Plan {
             return Err("tour: expected majorities of the nodes, and no `drill`".to_owned());
         }
         match self.drill().len() {
+            1.. if self.target.is_test() => Err("drill: a test command has no replicas".to_owned()),
             deaths if deaths < usize::from(self.nodes) => Ok(()),
             deaths => Err(format!("drill: {deaths} deaths leave none of {} nodes", self.nodes)),
         }

@@ -1,7 +1,7 @@
 //! Makes the packets and log lines of unmodified programs shorter to read.
 
 use crate::words::{Key, key, split};
-use chaos_plan::facts::capture::{NUMBERS, RETRANSMITTED};
+use chaos_plan::facts::capture::stored::{as_first_sent, binary_fields};
 use rustc_hash::FxHashSet;
 use std::borrow::Cow;
 
@@ -129,7 +129,7 @@ pub(crate) fn with_short_ids(text: &str) -> String {
 
 /// A binary structure has no words. Its first field and its zeros tell its kinds apart.
 pub(crate) fn binary_shape(message: &str) -> Option<Key> {
-    let mut fields = message.strip_prefix(NUMBERS)?.split(' ');
+    let (mut fields, _) = binary_fields(message)?;
     Some(key((fields.next(), Vec::from_iter(fields.map(|field| field == "0")))))
 }
 
@@ -138,10 +138,10 @@ pub fn message_kind(message: &str) -> Option<&str> {
     if let Some((_, kind)) = Fields::of(message).and_then(|fields| fields.kind()) {
         return Some(kind);
     }
-    if let Some(numbers) = message.strip_prefix(NUMBERS) {
-        return Some(&message[..NUMBERS.len() + numbers.find(' ').unwrap_or(numbers.len())]);
+    if let Some((_, start)) = binary_fields(message) {
+        return Some(start);
     }
-    let message = message.trim_suffix(RETRANSMITTED);
+    let message = as_first_sent(message);
     let is_word = |word: &&str| {
         // `Ack2` is a word, and `t3` is none.
         let word = word.strip_suffix(|c: char| c.is_ascii_digit()).unwrap_or(word);

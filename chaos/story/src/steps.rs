@@ -10,7 +10,7 @@ use chaos_check::check::Violation;
 use chaos_check::explanation::{self, Run};
 use chaos_client::Completion;
 use chaos_node::{Nanos, NodeId, Observation, OperationId, Reply};
-use chaos_plan::facts::capture::{CLOSING, RETRANSMITTED, is_handshake};
+use chaos_plan::facts::capture::stored::{is_closing, is_handshake, is_retransmitted};
 use chaos_plan::facts::log_times;
 use chaos_plan::facts::notes::{BASELINE, EPISODE, LOGGED, Note};
 use chaos_plan::facts::steps::{Listing, Trigger};
@@ -107,7 +107,7 @@ fn messages<'a>(graph: &Graph<'a>) -> Vec<Message<'a>> {
         let mut message = Message { record, content, origin: 0, is_novel: false, is_shown: false };
         // TCP's own segments and repetitions say nothing about the program.
         let is_of_transport = graph.source == Source::Observed
-            && (record.size == 0 || text.is_some_and(|text| text.ends_with(RETRANSMITTED)));
+            && (record.size == 0 || text.is_some_and(is_retransmitted));
         message.is_novel =
             !is_of_transport && seen.insert((record.from, record.to, text, message.is_lost()));
         all.push(message);
@@ -178,9 +178,7 @@ fn events<'a>(graph: &Graph<'a>) -> Vec<(Nanos, NodeId, Event<'a>)> {
     }
     let is_wanted = |message: &(usize, &Message<'_>)| {
         let record = message.1.record;
-        !is_handshake(record)
-            && record.text.as_deref() != Some(CLOSING)
-            && graph.has_node(record.from)
+        !is_handshake(record) && !is_closing(record) && graph.has_node(record.from)
     };
     let pauses =
         Vec::from_iter(graph.outages.iter().filter(|outage| outage.kind == OutageKind::Paused));

@@ -7,9 +7,7 @@ use anstyle::{AnsiColor, Style};
 use chaos_checker::Value;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC};
 use std::borrow::Cow;
-use std::env;
 use std::fmt::Write;
-use std::io::{self, IsTerminal};
 
 /// What a component of a URL must escape: all but the unreserved characters of RFC 3986.
 pub const URL_RESERVED: &AsciiSet =
@@ -138,13 +136,6 @@ pub struct Paint {
 impl Paint {
     pub fn new(colours: bool) -> Paint {
         Paint { colours }
-    }
-
-    /// Colours if the standard output is a terminal that has them, unless `NO_COLOR` is set.
-    pub fn of_stdout() -> Paint {
-        let refused = env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty());
-        let dumb = env::var_os("TERM").is_some_and(|term| term == "dumb");
-        Paint::new(io::stdout().is_terminal() && !refused && !dumb)
     }
 
     pub fn bold(self, text: &str) -> String {

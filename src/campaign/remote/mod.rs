@@ -100,15 +100,3 @@ impl From<io::Error> for EngineError {
 pub(super) fn folder(shard: u64) -> PathBuf {
     PathBuf::from(format!("shards/{}", shard + 1))
 }
-
-/// The end of a job's output for the user: from its last error on, or else its last line.
-fn last_words(log: &str) -> String {
-    let mut lines: Vec<&str> =
-        log.lines().filter(|line| !line.trim().is_empty()).rev().take(8).collect();
-    lines.truncate(lines.iter().position(|line| line.starts_with("error: ")).unwrap_or(0) + 1);
-    lines.reverse();
-    if lines.is_empty() {
-        return "it printed nothing".to_owned();
-    }
-    lines.join("\n").trim_start_matches("error: ").to_owned()
-}

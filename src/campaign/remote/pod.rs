@@ -4,7 +4,7 @@
 //! are *taken*, a piece at a time, through `kubectl exec`. It stays until its job is deleted or its lease expires, so
 //! that nothing is lost. If it dies, the next pod is given what was taken, and goes on from there.
 //!
-//! **This protocol is frozen**, because users keep their images across upgrades. The image's chaos, from 8fa84cdb on,
+//! **This protocol is frozen**, because users keep their images across upgrades. The image's chaos
 //! runs [`serve`] and the first `hello` and `put`. So the five errands, the fields of [`Hello`] and [`Inputs`], the
 //! names in the folder and the arguments of `chaos shard` must stay. Add behaviour to the chaos that is sent, which runs
 //! the shard and the later errands. The case `released` in `tests/clusters/cases.sh` tests that.

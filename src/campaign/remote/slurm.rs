@@ -3,7 +3,8 @@
 use super::agent::Setup;
 use super::call::ask;
 use super::expiry::{Expiry, LEASE};
-use super::{Engine, EngineError, JobState, Jobs, Prospects, last_words};
+use super::stored::last_words;
+use super::{Engine, EngineError, JobState, Jobs, Prospects};
 use crate::shell::quoted;
 use nix::unistd::getuid;
 use std::collections::{BTreeMap, BTreeSet};

@@ -24,7 +24,12 @@ fn or_sentences(diagnostics: BTreeSet<Diagnostic>, sentences: Vec<String>) -> BT
     if !diagnostics.is_empty() {
         return diagnostics;
     }
-    sentences.into_iter().map(|text| Diagnostic::OlderRelease { text }).collect()
+    sentences.into_iter().map(|text| Diagnostic::Uncoded { text }).collect()
+}
+
+/// What the summary of a failure adds to a heading such as `TestA failed`. A run stores both as one sentence.
+pub fn beyond_heading<'a>(summary: &'a str, heading: &str) -> Option<&'a str> {
+    (summary != heading).then(|| summary.trim_prefix(&format!("{heading}: ")))
 }
 
 /// Stores `sweep`, the number of fault scenarios that a campaign tries first, as the pair `(length, 0)`. Only earlier

@@ -182,5 +182,5 @@ fn backticks_in_a_warning_become_code() {
 }
 
 fn warning(text: &str) -> chaos::diagnostic::Diagnostic {
-    chaos::diagnostic::Diagnostic::OlderRelease { text: text.to_owned() }
+    chaos::diagnostic::Diagnostic::Uncoded { text: text.to_owned() }
 }

@@ -118,10 +118,9 @@ fn heading(out: &mut String, finding: &Finding<'_>, end: &CampaignEnd, paint: Pa
 }
 
 fn explanation(out: &mut String, finding: &Finding<'_>, end: &CampaignEnd) {
-    let (summary, failed) =
-        (finding.summary(), failed_test(finding, end).unwrap_or("failed".to_owned()));
-    if summary != failed {
-        say(out, summary.strip_prefix(&format!("{failed}: ")).unwrap_or(summary));
+    let heading = failed_test(finding, end).unwrap_or("failed".to_owned());
+    if let Some(rest) = crate::record::stored::beyond_heading(finding.summary(), &heading) {
+        say(out, rest);
     }
     let mut accepted = finding.workload.accepted.keys();
     if let Some(id) =

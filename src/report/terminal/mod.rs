@@ -82,7 +82,7 @@ impl Terminal {
         } else {
             Detail::Log
         };
-        Terminal { detail, ..Terminal::with(face, Paint::of_stdout(), Box::new(io::stdout())) }
+        Terminal { detail, ..Terminal::with(face, stdout_paint(), Box::new(io::stdout())) }
     }
 
     /// Reports only the progress.
@@ -488,6 +488,13 @@ impl Shared {
         let (count, line) = (self.progress.count(), self.progress.line(self.began.elapsed()));
         writeln!(self.out, "{count} done · {line}")
     }
+}
+
+/// Colours if the standard output is a terminal that has them, unless `NO_COLOR` is set.
+pub fn stdout_paint() -> Paint {
+    let refused = std::env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty());
+    let dumb = std::env::var_os("TERM").is_some_and(|term| term == "dumb");
+    Paint::new(io::stdout().is_terminal() && !refused && !dumb)
 }
 
 #[cfg(test)]

@@ -375,9 +375,7 @@ fn refusals(out: &mut String, end: &CampaignEnd, verbose: bool) {
         for (reason, count) in reasons.into_iter().take(SHOWN) {
             let (count, all) = (words::grouped(*count), words::grouped(all));
             // That tag only says that the client did not send the request again.
-            let reason = reason
-                .strip_prefix(GaveUp::TriedOnce.tag())
-                .map_or(&**reason, |rest| rest.trim_start_matches(": "));
+            let reason = GaveUp::TriedOnce.removed_from(reason);
             let _ =
                 writeln!(out, "{label:<9}{count} of {all} operations: {}", text::one_line(reason));
         }

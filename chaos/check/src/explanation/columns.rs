@@ -9,7 +9,7 @@ use crate::check::{Fact, Verdict, Violation};
 use chaos_client::Completion;
 use chaos_node::{LeaseFact, Nanos, NodeId, Observation, Role};
 use chaos_plan::facts::LogLine;
-use chaos_plan::facts::capture::is_handshake;
+use chaos_plan::facts::capture::stored::is_handshake;
 use chaos_plan::facts::log_times::{self, OUTPUT};
 use chaos_plan::facts::notes::{BASELINE, Note};
 use chaos_plan::plan::Names;

@@ -10,8 +10,8 @@ use crate::check::{timeliness, with_run};
 use crate::properties::linearizable::refused_write::{RefusedWrite, without_refusals};
 use crate::properties::{confirmation, no_crash, transfers};
 use chaos_checker::Budget;
-use chaos_logs::crash_reports::{OOM_KILLED, STILL_RUNNING};
 use chaos_logs::stack_trace::CrashCause;
+use chaos_logs::stored::CrashKind;
 use chaos_node::{LOST_COMMIT, Nanos, NodeId};
 use chaos_plan::facts::notes::{CommandEnd, CommandResult, Note, TestOutcome, flaw};
 use chaos_plan::facts::probe::{Samples, Stage};
@@ -208,10 +208,10 @@ fn crashes(plan: &Plan, execution: &Recorded) -> Vec<Symptom> {
         let mut evidence = no_crash::evidence(node, crash, &cause);
         names.apply(&mut evidence.summary);
         names.resolve(&mut evidence.summary);
-        let verb = match &*crash.status {
-            OOM_KILLED => "runs out of memory",
-            STILL_RUNNING => "logs a crash",
-            _ => "crashes",
+        let verb = match CrashKind::of(crash) {
+            CrashKind::OutOfMemory => "runs out of memory",
+            CrashKind::Logged => "logs a crash",
+            CrashKind::Exited => "crashes",
         };
         let violation = Violation { property: Property::NO_CRASH, evidence };
         let parts = [&*service(plan, node).unwrap_or_default(), &*cause.key];

@@ -1,8 +1,9 @@
 //! No node crashes. A node that panics because it finds its own state broken is a finding. Nodes
 //! that the tester kills do not count. A crash that a running node [logs](chaos_logs::crash_reports) does.
 
-use chaos_logs::crash_reports::{OOM_KILLED, Report, STILL_RUNNING};
+use chaos_logs::crash_reports::Report;
 use chaos_logs::stack_trace::CrashCause;
+use chaos_logs::stored::{CrashKind, memory_use};
 use chaos_node::NodeId;
 use chaos_plan::facts::probe::{Samples, Stage};
 use chaos_plan::facts::{Recorded, RecordedRun, stored};
@@ -37,9 +38,9 @@ pub(crate) fn check(execution: &Recorded) -> Verdict {
     let Some((node, first)) = crashes.first() else { return Verdict::Valid };
     let cause = CrashCause::in_run(first, *node, execution);
     let fact = |(node, crash): &(NodeId, Crash)| {
-        let exited = || match &*crash.status {
-            OOM_KILLED => "was OOM-killed".to_owned(),
-            status => format!("stopped by itself: {status}"),
+        let exited = || match CrashKind::of(crash) {
+            CrashKind::OutOfMemory => "was OOM-killed".to_owned(),
+            _ => format!("stopped by itself: {}", crash.status),
         };
         Fact::of(
             *node,
@@ -57,9 +58,8 @@ pub(crate) fn evidence(node: NodeId, crash: &Crash, cause: &CrashCause) -> Evide
             let (noun, headline) = (report.form.noun, report.headline());
             format!("{node} logged {noun} and kept running: {}", shortened(&headline, 300))
         }
-        None if crash.status == OOM_KILLED => {
-            let line = crash.last_words.lines().last().unwrap_or_default();
-            format!("{node} was OOM-killed: {}", line.trim_start_matches("chaos: "))
+        None if CrashKind::of(crash) == CrashKind::OutOfMemory => {
+            format!("{node} was OOM-killed: {}", memory_use(crash))
         }
         None => {
             let place =
@@ -78,7 +78,10 @@ pub(crate) fn evidence(node: NodeId, crash: &Crash, cause: &CrashCause) -> Evide
 
 /// The report of a crash that the node survived.
 fn logged(crash: &Crash) -> Option<Report<'_>> {
-    Report::all(&crash.last_words).next().filter(|_| crash.status == STILL_RUNNING)
+    match CrashKind::of(crash) {
+        CrashKind::Logged => Report::all(&crash.last_words).next(),
+        CrashKind::Exited | CrashKind::OutOfMemory => None,
+    }
 }
 
 /// The file of the panic, if it was one: panics in different files are mostly different bugs. The
@@ -135,7 +138,7 @@ mod tests {
     #[test]
     fn a_logged_crash_is_not_called_an_exit() {
         let mut node = crashed(1, "WARNING: DATA RACE\nWrite at 0x1 by goroutine 7:");
-        node.crashed.as_mut().unwrap().status = super::STILL_RUNNING.to_owned();
+        node.crashed.as_mut().unwrap().status = chaos_logs::stored::logged();
         let violation = invalid(check(&[node]));
         assert_eq!(violation.summary, "n1 logged a data race and kept running: WARNING: DATA RACE");
         assert_eq!(violation.flaw, "data-race");

@@ -15,7 +15,8 @@ mod tests;
 pub use message::source_lines;
 pub use parse::{call as javascript_frame, python_frame};
 
-use crate::crash_reports::{OOM_KILLED, Report, STILL_RUNNING};
+use crate::crash_reports::Report;
+use crate::stored::CrashKind;
 use chaos_node::{Nanos, NodeId, Observation};
 use chaos_plan::facts::Recorded;
 use chaos_plan::facts::log_times;
@@ -128,17 +129,17 @@ impl CrashCause {
     }
 
     fn with_ages(crash: &Crash, log: &str, age: &dyn Fn(&str) -> Option<Nanos>) -> CrashCause {
-        let is_logged = crash.status == STILL_RUNNING;
+        let is_logged = CrashKind::of(crash) == CrashKind::Logged;
         let text = match log.rfind(&crash.last_words) {
             Some(start) if !is_logged => &log[..start + crash.last_words.len()],
             _ => &crash.last_words,
         };
         let lines: Vec<_> = text.lines().map(without_colours).collect();
         let lines: Vec<&str> = lines.iter().map(AsRef::as_ref).collect();
-        let traces = match &*crash.status {
-            OOM_KILLED => Vec::new(),
-            STILL_RUNNING => Vec::from_iter(parse::trace(&lines)),
-            _ => parse::traces(&lines),
+        let traces = match CrashKind::of(crash) {
+            CrashKind::OutOfMemory => Vec::new(),
+            CrashKind::Logged => Vec::from_iter(parse::trace(&lines)),
+            CrashKind::Exited => parse::traces(&lines),
         };
         let last = traces.last().filter(|trace| is_logged || trace.is_near_end(&lines));
         let wider_key = stored::key(crash, last);
@@ -184,7 +185,7 @@ impl CrashCause {
     }
 
     fn without_trace(crash: &Crash, ending: &Ending<'_>, wider_key: String) -> CrashCause {
-        let is_oom = crash.status == OOM_KILLED;
+        let is_oom = CrashKind::of(crash) == CrashKind::OutOfMemory;
         // Only these handle a signal, and report it.
         let may_be_fatal = |report: &Report<'_>| {
             report.form.is_crash

@@ -4,7 +4,8 @@
 use super::ending::Exit;
 use super::parse::Trace;
 use super::{Frame, error_class, name, status_key};
-use crate::crash_reports::{OOM_KILLED, Report};
+use crate::crash_reports::Report;
+use crate::stored::CrashKind;
 use chaos_property::Crash;
 
 impl Exit {
@@ -61,7 +62,9 @@ fn without_trace(crash: &Crash) -> String {
         return words(&report.headline());
     }
     match crash.telling_line() {
-        Some(line) if is_error(line) && crash.status != OOM_KILLED => words(line),
+        Some(line) if is_error(line) && CrashKind::of(crash) != CrashKind::OutOfMemory => {
+            words(line)
+        }
         _ => status_key(crash),
     }
 }

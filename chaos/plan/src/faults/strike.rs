@@ -203,9 +203,14 @@ impl Struck {
     /// A fault that was not injected, for this reason.
     pub fn skipped(what: &str, reason: &str) -> Struck {
         let mut struck = Struck { what: format!("{what}: {reason}"), ..Struck::default() };
-        let is_unsupported = super::unsupported::ALL.contains(&reason);
-        struck.detail.skipped =
-            Some(if is_unsupported { Skipped::Unsupported } else { Skipped::Refused });
+        struck.detail.skipped = Some(Skipped::Refused);
+        struck
+    }
+
+    /// A fault that the mode of the run lacks, for this reason.
+    pub fn unsupported(what: &str, reason: &str) -> Struck {
+        let mut struck = Struck::skipped(what, reason);
+        struck.detail.skipped = Some(Skipped::Unsupported);
         struck
     }
 }
@@ -227,7 +232,7 @@ impl Strike<'_> {
         inject: impl FnOnce(&mut Self) -> Vec<NodeId>,
     ) -> Struck {
         match (self.limits)(trouble) {
-            Some(reason) => Struck::skipped(what, reason),
+            Some(reason) => Struck::unsupported(what, reason),
             None => Struck::nodes(what, inject(self)),
         }
     }
@@ -243,7 +248,7 @@ impl Strike<'_> {
         let links = between.links(self.nodes);
         let struck = between.record(what, &links);
         if let Some(reason) = (self.limits)(trouble) {
-            return Struck::skipped(&struck.what, reason);
+            return Struck::unsupported(&struck.what, reason);
         }
         inject(self, &links);
         struck

@@ -6,6 +6,3 @@ pub const ONLY_REAL: &str = "only on real processes";
 pub const ONLY_SIMULATED: &str = "only in the simulator";
 pub const ONLY_UNMODIFIED: &str = "only for unmodified programs";
 pub const NO_STARTUP: &str = "only real processes have a startup";
-
-pub const ALL: [&str; 6] =
-    [ONLY_EXACT, ONLY_X86, ONLY_REAL, ONLY_SIMULATED, ONLY_UNMODIFIED, NO_STARTUP];

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 
 /// The system under test.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(from = "TargetFile", into = "TargetFile")]
+#[serde(try_from = "TargetFile", into = "TargetFile")]
 pub struct TargetPlan {
     pub name: String,
     pub system: System,

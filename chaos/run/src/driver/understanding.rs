@@ -4,7 +4,7 @@
 
 use super::{Command, Driver, Phase};
 use chaos_client::Attempt;
-use chaos_node::behaviour::{ACQUIRE, Api, RELEASE, Returns};
+use chaos_node::behaviour::{Api, Returns};
 use chaos_node::{Reply, Value};
 use std::collections::BTreeMap;
 
@@ -84,7 +84,7 @@ impl Driver<'_> {
             Attempt::Answered(Reply::Ok(_) | Reply::Fail(_)) => {
                 _ = understanding.unexplained.insert(f.to_owned(), None);
             }
-            Attempt::Unexplained(response) if is_success || [ACQUIRE, RELEASE].contains(&f) => {
+            Attempt::Unexplained(response) if is_success || Api::of(&self.profile).is_lock(f) => {
                 understanding.unexplained.entry(f.to_owned()).or_insert(Some(response.clone()));
             }
             _ => {}

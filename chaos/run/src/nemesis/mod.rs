@@ -198,7 +198,7 @@ impl Nemesis {
                 Edge::Due if self.faults[step.fault].when == Moment::Startup => {
                     let kind = self.faults[step.fault].fault.kind();
                     let skipped =
-                        Struck::skipped(kind, chaos_plan::faults::unsupported::NO_STARTUP);
+                        Struck::unsupported(kind, chaos_plan::faults::unsupported::NO_STARTUP);
                     self.record(step.fault, now, skipped);
                 }
                 Edge::Due => match self.awaited(step.fault) {

@@ -106,6 +106,12 @@ impl Api {
         known.map_or(Api::plain(*profile), |api| Api { profile: *profile, ..*api })
     }
 
+    /// Whether an operation takes or releases a lock, which must succeed unless the lock is contended.
+    #[must_use]
+    pub fn is_lock(&self, f: &str) -> bool {
+        self.handle.is_some() && self.required.contains(&f)
+    }
+
     /// The result type of an operation.
     #[must_use]
     pub fn returns(&self, f: &str) -> Option<Returns> {

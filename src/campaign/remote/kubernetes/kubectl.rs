@@ -4,8 +4,8 @@ use super::job::Template;
 use super::visit::Executable;
 use crate::campaign::remote::call::{TIMEOUT, ask, call, text};
 use crate::campaign::remote::inputs::CHAOS;
-use crate::campaign::remote::last_words;
 use crate::campaign::remote::pod::Errand;
+use crate::campaign::remote::stored::{UNKNOWN_ERRAND, last_words};
 use chaos::shrink::Interrupt;
 use chaos_os::sync::lock;
 use serde_json::{Value, json};
@@ -128,8 +128,7 @@ impl Kubectl {
         }
         let output = output?;
         if output.code == Some(USAGE) {
-            let why = "its image has an older chaos: build the image again";
-            return Err(io::Error::new(io::ErrorKind::Unsupported, why));
+            return Err(io::Error::new(io::ErrorKind::Unsupported, UNKNOWN_ERRAND));
         }
         output.checked()
     }

@@ -302,9 +302,7 @@ impl<'a> Prober<'a> {
                 why += &format!("; before that: {error}");
             }
             for (node, response) in &self.unexplained {
-                let said =
-                    response.split_once(&node.to_string()).map_or(response.as_str(), |it| it.1);
-                if !why.contains(said) {
+                if !why.contains(chaos_client::after_node(response, *node)) {
                     why += &format!("; {response}");
                 }
             }

@@ -2,7 +2,8 @@
 
 use crate::cluster::nodes::Node;
 use crate::cluster::state::Cluster;
-use chaos_logs::crash_reports::{STILL_RUNNING, first_error};
+use chaos_logs::crash_reports::first_error;
+use chaos_logs::stored::CrashKind;
 use chaos_node::Nanos;
 use chaos_plan::diagnostic::Diagnostic;
 use chaos_run::driver::Driver;
@@ -66,7 +67,9 @@ fn symptom(cluster: &Cluster, node: &Node, last_success: Nanos) -> Option<String
         service.map_or_else(|| cluster.needs(node), |service| !service.baseline.ports.is_empty());
     let quote = |index: usize| format!("`{}`", without_colours(lines[index]).trim());
     let state = match node.crashed() {
-        Some(crash) if crash.status != STILL_RUNNING => format!("exited ({})", crash.status),
+        Some(crash) if CrashKind::of(crash) != CrashKind::Logged => {
+            format!("exited ({})", crash.status)
+        }
         _ if needs_port && !node.listens() => "listens on no TCP port".to_owned(),
         // For a node that keeps running, quote only the error, because its last lines are unrelated.
         None => return error.map(|index| format!("logged an error: {}", quote(index))),

@@ -10,7 +10,7 @@ use crate::container::Limits;
 use crate::container::cgroup::Used;
 use crate::family::family;
 use crate::stat::{cpu_with_children, proportional_memory, resident_memory};
-use chaos_logs::crash_reports::OOM_KILLED;
+use chaos_logs::stored::{OWN_LINE, out_of_memory};
 use chaos_node::Nanos;
 use chaos_property::Crash;
 
@@ -53,13 +53,12 @@ impl OutOfMemory {
     pub fn record(self, context: &mut Context, node: &mut Node) {
         let (OutOfMemory { used, limit }, now) = (self, context.now());
         let line = format!(
-            "chaos: it used {} MiB of memory, and its limit is {} MiB\n",
+            "{OWN_LINE}it used {} MiB of memory, and its limit is {} MiB\n",
             used.div_ceil(1 << 20),
             limit >> 20
         );
         node.log(line.as_bytes(), now);
-        let crash =
-            Crash { time: now, status: OOM_KILLED.to_owned(), last_words: node.last_words() };
+        let crash = Crash { time: now, status: out_of_memory(), last_words: node.last_words() };
         node.record_crash(crash);
         context.events.announce(News::Down { node: node.id, crashed: true });
     }

@@ -6,6 +6,7 @@
 
 mod payload;
 pub(super) mod redaction;
+pub mod stored;
 mod streams;
 #[cfg(test)]
 mod tests;
@@ -17,14 +18,12 @@ use chaos_property::{
     Drop, Execution, FaultRecord, MessageRecord, Messages, Outage, OutageKind, Timeline,
 };
 use payload::Transport;
-pub use payload::{CLOSING, NUMBERS};
 use rustc_hash::FxHashSet;
 use serde::{Deserialize, Serialize};
+use stored::RETRANSMITTED;
 
 /// The bytes that are kept of a packet. `struct chaos_packet` in `backend/kernel/chaos.h` has as many.
 pub const SNAP_LENGTH: usize = 576;
-/// How the description of a segment ends that was sent before.
-pub const RETRANSMITTED: &str = " (retransmitted)";
 /// The memory of one capture.
 const MOST_BYTES: usize = 8 << 20;
 
@@ -136,13 +135,6 @@ impl Capture {
         }
         Messages { sent, left_out: self.left_out }
     }
-}
-
-/// Whether a message only opened or closed a connection, and was received.
-pub fn is_handshake(message: &MessageRecord) -> bool {
-    let is_received = message.dropped.is_none() && !message.unheard;
-    let text = message.text.as_deref().unwrap_or_default();
-    is_received && message.size == 0 && payload::HANDSHAKE.contains(&text)
 }
 
 impl Packet {

@@ -17,9 +17,9 @@ const ACK: u8 = 16;
 pub(super) const HANDSHAKE: [&str; 3] = [OPENING, ACCEPTING, CLOSING];
 const OPENING: &str = "SYN";
 const ACCEPTING: &str = "SYN-ACK";
-pub const CLOSING: &str = "FIN";
+pub(super) const CLOSING: &str = "FIN";
 /// How the description of a structure of integers begins.
-pub const NUMBERS: &str = "int32 ";
+pub(super) const NUMBERS: &str = "int32 ";
 /// The characters of a description.
 const LONGEST: usize = 200;
 

@@ -1,10 +1,20 @@
 //! The sentences of `faults.jsonl`. Earlier releases stated the details of a fault only there.
 
-use crate::faults::{http, unsupported, upgrade};
+use crate::faults::{http, upgrade};
 use crate::plan::script::Act;
 use crate::plan::{IoPoint, Plan};
 use chaos_node::NodeId;
 use chaos_property::{FaultDetail, FaultRecord, Skipped};
+
+/// How the descriptions of faults ended that the mode of their run lacked.
+const UNSUPPORTED: [&str; 6] = [
+    "only in exact runs",
+    "only on x86-64",
+    "only on real processes",
+    "only in the simulator",
+    "only for unmodified programs",
+    "only real processes have a startup",
+];
 
 /// Fills in the `detail` of a fault record that an earlier release stored without it, by parsing its description.
 pub fn with_detail(mut record: FaultRecord, plan: &Plan) -> FaultRecord {
@@ -12,7 +22,7 @@ pub fn with_detail(mut record: FaultRecord, plan: &Plan) -> FaultRecord {
     if *detail != FaultDetail::default() {
         return record;
     }
-    if applied.is_none() && unsupported::ALL.iter().any(|reason| what.ends_with(reason)) {
+    if applied.is_none() && UNSUPPORTED.iter().any(|reason| what.ends_with(reason)) {
         detail.skipped = Some(Skipped::Unsupported);
     } else if applied.is_none() && what.contains(": ") {
         detail.skipped = Some(Skipped::Refused);

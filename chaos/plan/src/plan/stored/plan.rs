@@ -416,10 +416,14 @@ mod tests {
     }
 
     #[test]
-    fn a_file_with_a_drill_and_a_tour_or_of_another_version_is_refused() {
+    fn a_contradictory_file_or_one_of_another_version_is_refused() {
         for (keys, expected) in [
             (json!({ "drill": ["n1"], "tour": [[1, 2, 3]] }), "and no `drill`"),
             (json!({ "version": 2 }), "a plan of version 2"),
+            (
+                json!({ "target": { "name": "a", "program": [], "server": { "api": "kv", "patience": 1 } } }),
+                "exclude each other",
+            ),
         ] {
             let error = serde_json::from_value::<Plan>(file_with(&keys)).unwrap_err().to_string();
             assert!(error.contains(expected), "{error}");

@@ -30,9 +30,16 @@ impl From<TargetPlan> for TargetFile {
     }
 }
 
-impl From<TargetFile> for TargetPlan {
-    fn from(TargetFile { name, server, program, mutant, options }: TargetFile) -> TargetPlan {
-        let system = server.map(System::Server).or(program.map(System::Program));
-        TargetPlan { name, system: system.unwrap_or(System::Known), mutant, options }
+impl TryFrom<TargetFile> for TargetPlan {
+    type Error = &'static str;
+
+    fn try_from(file: TargetFile) -> Result<TargetPlan, Self::Error> {
+        let system = match (file.server, file.program) {
+            (Some(_), Some(_)) => return Err("`server` and `program` exclude each other"),
+            (Some(server), None) => System::Server(server),
+            (None, Some(words)) => System::Program(words),
+            (None, None) => System::Known,
+        };
+        Ok(TargetPlan { name: file.name, system, mutant: file.mutant, options: file.options })
     }
 }

@@ -5,7 +5,8 @@ use crate::cluster::phases::suspects;
 use crate::cluster::services::inspect::service;
 use crate::cluster::state::Cluster;
 use crate::launcher::{ClientFailures, Site, Symptoms};
-use chaos_logs::crash_reports::{Report, STILL_RUNNING, first_error};
+use chaos_logs::crash_reports::{Report, first_error};
+use chaos_logs::stored::CrashKind;
 use chaos_node::{Nanos, NodeId};
 use chaos_plan::facts::probe::{Probe, Sample, Samples, Stage};
 use chaos_plan::quantities::span;
@@ -97,7 +98,7 @@ pub(super) fn not_serving(
         cluster.nodes.iter().filter_map(|node| Some((node.id, node.crashed()?, node.log_end())));
     let server = site.spec.target.server();
     Some(match crashes.next() {
-        Some((node, crash, _)) if crash.status == STILL_RUNNING => {
+        Some((node, crash, _)) if CrashKind::of(crash) == CrashKind::Logged => {
             let report = Report::all(&crash.last_words).next().map(|report| report.headline());
             format!("{node} crashed before the cluster served: {}", report.unwrap_or_default())
         }

@@ -18,7 +18,7 @@ enum Flaw {
     #[default]
     Any,
     Named(String),
-    /// A stored kind may have a sentence instead of a name. Its wording is not stable, so it matches any flaw.
+    /// Earlier releases stored a sentence instead of a name. Its wording is not stable, so it matches any flaw.
     Sentence(String),
 }
 
