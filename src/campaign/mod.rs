@@ -222,6 +222,7 @@ impl Campaign {
             false => folders::create(&self.spec.options.out, &self.spec.start.workload),
         })?;
         self.spec.start.out = out;
+        self.spec.start.versions.extend(world.versions());
         self.spec.start.jobs = world.jobs();
         self.spec.start.world = world.name().to_owned();
         let throttled =

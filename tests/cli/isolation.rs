@@ -27,6 +27,7 @@ const CLUSTER: &str = "
 target:
   run: sh attempt && echo up && exec sleep 999
   ready: up
+  version: sh attempt && echo the version has tried
   setup: [{ run: sh attempt }]
   client: CLIENT
 nodes: 1
@@ -146,7 +147,8 @@ impl Machine {
         self.home.write("project/put", "echo $2 > k$1 && echo OK");
         self.home.write("project/client.pl", PROGRAM);
         for client in [COMMANDS, "perl client.pl"] {
-            self.run(&CLUSTER.replace("CLIENT", client), run).code(0);
+            let ended = self.run(&CLUSTER.replace("CLIENT", client), run).code(0);
+            assert!(ended.err.contains("under test: the version has tried"), "{ended}");
             let log = self.home.run_file("project/reports", "nodes/n1/stderr.log");
             assert!(log.contains("the command has tried"), "{log}");
         }

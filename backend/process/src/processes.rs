@@ -191,6 +191,15 @@ impl World for Processes {
         WorldKind::Processes
     }
 
+    fn versions(&self) -> Vec<String> {
+        let version = |launcher: &Arc<dyn Launcher>| {
+            let printed = self.arenas.in_view(|| launcher.software().version());
+            printed.unwrap_or_else(|error| Some(format!("an unknown version: {error}")))
+        };
+        let launchers = self.launchers.iter().map(|(_, launcher)| launcher);
+        launchers.filter(|launcher| launcher.software().has_version()).filter_map(version).collect()
+    }
+
     fn jobs(&self) -> usize {
         self.throttle().most()
     }

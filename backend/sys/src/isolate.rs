@@ -58,20 +58,6 @@ pub fn isolate(command: &mut Command, hosts: Option<&Path>, protects_kernel: boo
     unsafe { command.pre_exec(enter) };
 }
 
-/// Makes all files read-only for the process that a command will start, and gives it no network. That has no effect on a
-/// machine without namespaces, where no server can be tested.
-pub fn without_side_effects(command: &mut Command) {
-    let enter = || {
-        let flags = CloneFlags::CLONE_NEWNS | CloneFlags::CLONE_NEWNET;
-        if unshare(flags).or_else(|_| unshare(flags | CloneFlags::CLONE_NEWUSER)).is_ok() {
-            read_only(c"/", libc::AT_RECURSIVE)?;
-        }
-        Ok(())
-    };
-    // SAFETY: between fork and exec it only makes system calls, and allocates nothing.
-    unsafe { command.pre_exec(enter) };
-}
-
 /// Gives the process that a command will start this identity. It can mount nothing afterwards.
 pub fn assume(command: &mut Command, identity: Identity) {
     match identity {

@@ -152,6 +152,10 @@ impl World for RealTime<'_> {
         self.world.throttled()
     }
 
+    fn versions(&self) -> Vec<String> {
+        self.world.versions()
+    }
+
     fn jobs(&self) -> usize {
         self.world.jobs()
     }

@@ -124,7 +124,7 @@ fn protect_host(arenas: &Arenas, launchers: &Launchers) -> Result<(), Failure> {
     arenas.protect_host(visible).map_err(refused).unavailable()
 }
 
-/// The versions of the programs under test that are installed. Exact runs ask them in a guest.
+/// The images under test, and for exact runs the versions that programs print in a guest. In real time, [`World::versions`] has those.
 pub fn versions(needs: &WorldNeeds<'_>, targets: &Targets) -> Vec<String> {
     let manifests = needs.manifests(targets);
     let images = manifests.iter().flat_map(|it| it.all_versions()).map(|it| &it.image);
@@ -225,8 +225,7 @@ impl WorldNeeds<'_> {
 
     fn printed_versions(&self, targets: &Targets) -> Vec<String> {
         if self.options.kind() != WorldKind::Exact {
-            let version = |plan: &&TargetPlan| launcher(plan, targets).ok()?.software().version();
-            return self.systems.iter().filter_map(version).collect();
+            return Vec::new();
         }
         // Opening the world reports this error.
         let Ok(exact) = self.exact(targets) else { return Vec::new() };

@@ -9,7 +9,7 @@ use crate::fork_server::Forking;
 use crate::namespaces::{NamespaceThread, Netns};
 use crate::node::Base;
 use crate::stderr::StderrThread;
-use crate::view::{Layout, Visible};
+use crate::view::{Layout, View, Visible};
 use crate::volumes::share_mounts;
 use crate::wire;
 use chaos_backend_switch::addresses::{Fixed, LocalPorts, MOST_NODES, MOST_SLOTS, Ports, collides};
@@ -158,6 +158,17 @@ impl Arenas {
     /// The layout of the runs' private views of the host's files, if they get views.
     pub(crate) fn layout(&self) -> Option<&Layout> {
         self.pool.views.get().map(|(layout, _)| &**layout)
+    }
+
+    /// Calls `work` on a thread that has a private view of the host's files, if runs get one.
+    pub(crate) fn in_view<T: Send>(&self, work: impl FnOnce() -> T + Send) -> io::Result<T> {
+        let Some((layout, _)) = self.pool.views.get() else { return Ok(work()) };
+        let confined = || {
+            let _view = View::create(layout.clone(), &[])?;
+            std::env::set_current_dir(layout.working_directory())?;
+            Ok(work())
+        };
+        std::thread::scope(|scope| scope.spawn(confined).join().expect("it does not panic"))
     }
 
     /// Adds an explanation if the cluster failed on a path that its view of the host hides: see [`Visible::explain`].

@@ -177,9 +177,7 @@ impl Software for Installed {
         let process = self.system.version()?;
         let path = self.programs.get(&process.program)?;
         // A server may ignore the flag, and serve.
-        let mut command = Command::new("timeout");
-        chaos_backend_sys::isolate::without_side_effects(&mut command);
-        let printed = command
+        let printed = Command::new("timeout")
             .args(["-sKILL", "5"])
             .arg(path)
             .args(&process.args)

@@ -247,7 +247,7 @@ impl Layout {
         &self.entries
     }
 
-    pub(super) fn working_directory(&self) -> &Path {
+    pub(crate) fn working_directory(&self) -> &Path {
         &self.writable[0]
     }
 

@@ -47,6 +47,12 @@ pub trait World: Sync {
         None
     }
 
+    /// The versions that the programs under test print in real time, isolated like the processes of a run.
+    #[doc(hidden)]
+    fn versions(&self) -> Vec<String> {
+        Vec::new()
+    }
+
     /// The maximum number of plans that are executed in parallel.
     fn jobs(&self) -> usize;
 
