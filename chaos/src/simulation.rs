@@ -2,6 +2,7 @@
 
 use crate::check::{Outcome, Property, Status, Verdict, Violation, check, foremost, noticed};
 use crate::diagnostic::Diagnostic;
+use crate::experiment::WorkBudget;
 use crate::explanation::{Run, counterexample_size, words};
 use crate::plan::Plan;
 use crate::search::simulated_scripts;
@@ -23,7 +24,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use std::{env, fs, thread};
 
-/// The longest time for shrinking a failure.
+/// The longest time for shrinking a failure. An unoptimized build may need that long for its budget of work.
 const SHRINKING: Duration = Duration::from_secs(60);
 /// The seeds are followed by one run with a generated script for each so many of them.
 const SEEDS_PER_SCRIPT: usize = 8;
@@ -270,7 +271,9 @@ impl Runs {
     /// Shrinks a failure. Returns what is wrong in a sentence, and the story.
     fn tell(&self, plan: &Plan, violation: &Violation) -> (String, String) {
         let (world, kind) = (self.simulator(), violation.kind());
-        let deadline = Deadline::after(SHRINKING, &Interrupt::default());
+        let deadline =
+            Deadline::for_shrinking(&world, &WorkBudget::of_finding(0), &Interrupt::default())
+                .within(Some(SHRINKING));
         let shrunk = shrink(plan, &kind, &world, &self.targets, &deadline, &mut |_| {});
         let plan = &shrunk.plan;
         let execution = &execute_recorded(plan, &self.targets);

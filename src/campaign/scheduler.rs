@@ -422,7 +422,8 @@ mod tests {
 
     fn experiment() -> Experiment<Measurement> {
         let plan = chaos::testing::plan().with_checks(vec![Property::RECOVERY]);
-        let function = |lab| measure(lab, plan, None, Signature::any(Property::RECOVERY));
+        let function =
+            |lab| measure(lab, plan, None, Signature::any(Property::RECOVERY), Nanos::MAX);
         Experiment::new(&Arc::new(Context::new(WorldKind::Exact)), function)
     }
 

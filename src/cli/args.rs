@@ -412,7 +412,7 @@ pub(super) struct ShrinkArgs {
     /// Seed of the cluster's boot, if an exact run shared it with others [default: --seed]
     #[arg(long, value_name = "SEED", requires_all = ["seed", "exact"])]
     pub(super) boot: Option<u64>,
-    /// Time limit [default: 30s; an exact run gets the trials of a campaign instead]
+    /// Time limit [default: 30s in real time, and otherwise four times a campaign's budget of work]
     #[arg(long, value_name = "TIME")]
     pub(super) time: Option<chaos_node::Nanos>,
     /// Save the result in regressions.jsonl next to this workload, whose campaigns then start with it

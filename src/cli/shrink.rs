@@ -15,7 +15,7 @@ use crate::shell::quoted;
 use anyhow::anyhow;
 use chaos::check::{check, foremost};
 use chaos::experiment::measurement::measure;
-use chaos::experiment::{Context, Experiment};
+use chaos::experiment::{Context, Experiment, WorkBudget};
 use chaos::explanation::Run;
 use chaos::explanation::counterexample_size;
 use chaos::explanation::machine::{explanation, narrowed_dimensions};
@@ -25,7 +25,7 @@ use chaos::plan::{Plan, Size};
 use chaos::shrink::{self, Deadline, Goal, Shrunk, Trials};
 use chaos::targets::Targets;
 use chaos::text::one_line;
-use chaos::world::{World, WorldKind};
+use chaos::world::World;
 use chaos_checker::Budget;
 use chaos_node::Nanos;
 use std::path::Path;
@@ -36,7 +36,10 @@ use std::time::{Duration, Instant};
 /// The shortest time between two lines of progress.
 const PACE: Duration = Duration::from_millis(500);
 
-/// The default time limit, except for exact runs.
+/// The default budget in a deterministic mode.
+const WORK: u64 = 4 * WorkBudget::PER_FINDING;
+
+/// The default time limit in real time.
 const TIME: Duration = Duration::from_secs(30);
 
 /// How often a plan is executed to see a violation on real processes.
@@ -94,7 +97,8 @@ pub(super) fn shrink(
     let summary = save(&found.plan, execution, world, &out, &replay, &deadline)?;
     if let Some(((file, workload), failure)) = keeper.zip(failures.first()) {
         let trials = Trials { world: shown, targets, stop: &|| deadline.is_interrupted() };
-        let function = |lab| measure(lab, found.plan.clone(), None, failure.signature());
+        let function =
+            |lab| measure(lab, found.plan.clone(), None, failure.signature(), Nanos::MAX);
         let experiment = Experiment::new(&Arc::new(Context::new(world.kind())), function);
         let measured = conclude(trials, experiment, None).value;
         let finding = SavedFinding::of(failure, measured.rate, measured.witnesses);
@@ -130,7 +134,7 @@ fn outcome(
         }
         false if deadline.is_interrupted() => "it was interrupted, so it may not be minimal",
         false if found.is_out_of_time => "the time limit was reached, so it may not be minimal",
-        false => "its trials are used up, so it may not be minimal",
+        false => "its budget is used up, so it may not be minimal",
     };
     let end = world.breakdown().unwrap_or_else(|| end.to_owned());
     let end = match found.minimal || is_empty {
@@ -159,8 +163,8 @@ fn continuation(args: &ShrinkArgs, out: &Path, took: Nanos) -> String {
 fn deadline(args: &ShrinkArgs, world: &dyn World) -> Result<Deadline, Failure> {
     let interrupt = interrupt_on_signals().unavailable()?;
     let deadline = match args.time {
-        None if world.kind() == WorldKind::Exact => {
-            Deadline::for_shrinking(world, &interrupt).minimizing()
+        None if world.kind().is_deterministic() => {
+            Deadline::for_shrinking(world, &WorkBudget::new(WORK), &interrupt).minimizing()
         }
         time => Deadline::after(time.map_or(TIME, Duration::from), &interrupt),
     };
@@ -220,9 +224,9 @@ fn violation(
 }
 
 /// Prints the size of the smallest plan now and then. For a test it prints the dimensions that the failure needs.
-fn progress() -> impl FnMut(&Plan) {
+fn progress() -> impl FnMut(&Plan, &Recorded) {
     let (began, mut last, mut needs) = (Instant::now(), None, None);
-    move |plan| {
+    move |plan: &Plan, _: &Recorded| {
         let seconds = began.elapsed().as_secs_f64();
         if plan.target.is_test() {
             let now = plan.exact.machine.as_deref().and_then(narrowed_dimensions);

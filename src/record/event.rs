@@ -59,6 +59,14 @@ pub enum CampaignEvent {
         run: Box<RunRecord>,
         size: Option<Size>,
     },
+    /// The smallest case so far was saved, with this command to replay it. Its wait for recovery may be shortened.
+    Provisional {
+        replay: String,
+    },
+    /// How much is left of the budget of the finding that is being investigated.
+    WorkLeft {
+        percent: u64,
+    },
     /// A counterexample was saved. The event is sent again once the counterexample's failure rate is measured.
     Shrunk(Box<ShrunkRun>),
     /// Shrinking has found which variations of the simulated machine, such as preemption, a test's failure needs.

@@ -241,6 +241,12 @@ pub struct Cause {
     pub is_shrunk: bool,
     #[serde(default, skip_serializing_if = "PassLog::is_empty")]
     pub passes: PassLog,
+    /// How much of the finding's [budget](chaos::experiment::WorkBudget) is spent.
+    #[serde(default)]
+    pub spent: u64,
+    /// Whether a trial has mistaken a slow recovery for a missing one, so that further trials need the whole wait.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub recovers_slowly: bool,
 }
 
 impl Cause {

@@ -257,7 +257,7 @@ fn half_a_fix_fails_a_verification_and_a_whole_one_states_its_limits() {
     home.write("edit", "right");
     let fixed = home.uncached(command, &[]).code(0);
     assert!(fixed.words().contains("in which it was found passes. 6 new runs passed."), "{fixed}");
-    let stages = "8 other schedules pass\nthe larger run in which it was found passes\nsearching with 6 new runs\n";
+    let stages = "the counterexample passes, also in 8 other schedules\nthe larger run in which it was found passes\nsearching with 6 new runs\n";
     let lines = fixed.err.split_inclusive('\n').filter(|line| stages.contains(line));
     assert_eq!(String::from_iter(lines), stages, "{fixed}");
     assert!(fixed.last_line().starts_with("✓ 17 executions passed"), "{fixed}");

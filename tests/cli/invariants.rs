@@ -79,12 +79,13 @@ fn a_violation_of_a_check_is_shrunk_and_a_broken_check_is_unknown() {
     );
 }
 
-/// The case is readable from its start, and three trials use up the time for such a case.
+/// The case needs a hundred operations, and trying to remove each of them uses up the budget.
 #[test(slow)]
 fn a_campaign_does_not_call_an_unfinished_shrink_minimal() {
-    let keys = "target: raft\nnodes: 3\nrate: 5/s\nduration: 1s\nfaults: []\nchecks: [invariants]";
+    let keys =
+        "target: raft\nnodes: 3\nrate: 200/s\nduration: 1s\nfaults: []\nchecks: [invariants]";
     let home = Home::with(&format!(
-        "{keys}\ninvariants: [{{ name: slow, check: sleep 1; echo no; exit 1 }}]"
+        "{keys}\ninvariants: [{{ name: short, check: test $(wc -l) -lt 200 || ! echo long }}]"
     ));
     let ended = home.chaos(&["run", "w.yaml", "--sim", "--seed", "1", "-j", "1"]).code(1);
     assert!(!ended.out.contains("minimal") && ended.out.contains("chaos shrink "), "{ended}");

@@ -1,7 +1,12 @@
 //! Shrinking of failures, and `chaos mutants`.
 
-use crate::cli_support::{Home, names, repository};
+use crate::cli_support::{Ended, Home, names, repository};
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
 use std::fs;
+use std::process::Stdio;
+use std::thread::sleep;
+use std::time::Duration;
 
 fn raft() -> Home {
     Home::with(&fs::read_to_string(repository("workloads/raft-kv.yaml")).expect("a workload"))
@@ -11,6 +16,32 @@ fn faults(plan: &std::path::Path) -> usize {
     let text = fs::read_to_string(plan.join("plan.json")).expect("a plan");
     let plan: serde_json::Value = serde_json::from_str(&text).expect("a whole plan");
     plan["faults"].as_array().expect("faults").len()
+}
+
+#[test(slow)]
+fn a_counterexample_is_the_same_if_chaos_is_stopped_and_continued_or_has_more_cpus() {
+    let counterexample = |jobs: &str, pause: Duration| {
+        let home = raft();
+        let args =
+            ["run", "w.yaml", "--sim", "-n8", "--seed=1", "--mutant=commit-not-capped", jobs];
+        let mut child =
+            home.command(&args).stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
+        let pid = Pid::from_raw(child.id().cast_signed());
+        while child.try_wait().unwrap().is_none() {
+            kill(pid, Signal::SIGSTOP).unwrap();
+            sleep(pause);
+            kill(pid, Signal::SIGCONT).unwrap();
+            sleep(Duration::from_millis(20));
+        }
+        let ended = Ended::from(child.wait_with_output().unwrap()).code(1);
+        let folder = ended.replay().split_whitespace().nth(2).unwrap();
+        assert!(ended.words().contains("minimal counterexample"), "{ended}");
+        ["plan.json", "history.jsonl", "trace.jsonl"]
+            .map(|file| home.read(format!("{folder}/{file}")))
+    };
+    assert!(
+        counterexample("-j1", Duration::from_millis(100)) == counterexample("-j3", Duration::ZERO)
+    );
 }
 
 #[test]

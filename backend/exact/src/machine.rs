@@ -282,7 +282,7 @@ impl Machine {
     }
 
     pub(super) fn work(&self, includes_boot: bool) -> Work {
-        if includes_boot { self.work } else { self.work.since(self.boot_work) }
+        if includes_boot { self.work } else { self.work.after_boot(self.boot_work) }
     }
 
     pub(super) fn take_history(&mut self) -> Vec<Recorded> {
@@ -424,7 +424,7 @@ impl Machine {
             let [system_calls, page_faults] = counts.map(u64::from_ne_bytes);
             KernelEntries { system_calls, page_faults }
         });
-        self.work = Work { tester, nodes };
+        self.work = Work { tester, nodes, boot: 0 };
         Ok(())
     }
 

@@ -323,7 +323,7 @@ impl World for Exact {
         stop: &dyn Fn() -> bool,
         show: &dyn Fn(RunStatus, Nanos),
     ) -> Recorded {
-        if execution.phases.ready.is_none() || is_replaced() {
+        if execution.phases.ready.is_none() || execution.facts.is_recorded || is_replaced() {
             return execution;
         }
         let Some((again, (opened, recording))) = self.second(plan, stop, show) else {
@@ -338,6 +338,26 @@ impl World for Exact {
             recording.add_to(&mut execution, &self.secrets);
         }
         self.with_inputs(plan, execution, repeat, opened)
+    }
+
+    /// The plan reproduces if both executions are equal, or at least until their faults end if one has waited longer.
+    fn record_longer(
+        &self,
+        plan: &Plan,
+        shorter: &Recorded,
+        show: &dyn Fn(RunStatus, Nanos),
+    ) -> Option<Recorded> {
+        let (mut whole, (opened, recording)) = self.second(plan, &|| false, show)?;
+        let is_alike = match whole.phases.end == shorter.phases.end {
+            true => shorter.compare(&whole) == Repeat::Alike,
+            false => whole.begins_like(shorter),
+        };
+        if !is_alike {
+            return Some(whole);
+        }
+        recording.add_to(&mut whole, &self.secrets);
+        whole.facts.is_recorded = true;
+        Some(self.with_inputs(plan, whole, Repeat::Alike, opened))
     }
 
     fn record_once(&self, plan: &Plan, mut execution: Recorded, opened: OpenedFiles) -> Recorded {

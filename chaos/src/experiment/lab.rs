@@ -1,10 +1,11 @@
 //! The interface between an experiment and its scheduler. The experiment's `async` function requests trials (further executions)
 //! from a [`Lab`], and the scheduler executes them and returns their results through the [`Experiment`].
 
+use super::budget::{Cost, WorkBudget};
 use super::jobs::Watch;
 use super::spent::{Probe, Spent};
 use super::verification::Milestone;
-use crate::check::{Property, Status};
+use crate::check::{Property, Status, is_final};
 use crate::finding::{Case, Failure, Id};
 use crate::plan::Plan;
 use crate::world::WorldKind;
@@ -21,7 +22,7 @@ pub struct Context {
     pub accepted: BTreeSet<Id>,
     /// The property that the workload is expected to violate.
     pub expected: Option<Property>,
-    /// The fault-free run that tells one-off jobs from services. `None` if no container's exit may be excused.
+    /// The fault-free run that distinguishes one-off jobs from services. `None` if no container's exit may be excused.
     pub watch: Option<Watch>,
     /// Whether chaos may follow a run with a drill, which keeps some nodes down until the cluster serves without them.
     pub may_drill: bool,
@@ -29,6 +30,8 @@ pub struct Context {
     pub may_pause: bool,
     /// A cache of the control runs that the workload's runs share, keyed by the plan as JSON.
     pub controls: Mutex<BTreeMap<String, Case>>,
+    /// The budget to which all trials are charged. It is limited only while a finding is investigated.
+    pub work: WorkBudget,
 }
 
 impl Context {
@@ -41,6 +44,7 @@ impl Context {
             may_drill: false,
             may_pause: false,
             controls: Mutex::default(),
+            work: WorkBudget::unlimited(),
         }
     }
 }
@@ -355,6 +359,7 @@ impl Lab {
 
     fn log(&self, purpose: Purpose, case: &Case) {
         let logged = Logged::of(purpose, case, self.learn(case));
+        self.context.work.charge(Cost::of(&case.plan, &case.execution));
         self.state().spent.add(purpose, &case.execution);
         self.state().log.push(logged);
     }
@@ -370,6 +375,17 @@ impl Lab {
         for logged in self.state().log.iter_mut().filter(|logged| logged.purpose == purpose) {
             logged.case = None;
         }
+    }
+
+    /// Drops the kept executions whose violations a longer wait might have avoided. For trials with a shortened wait.
+    pub(super) fn discard_timeouts(&self) {
+        for logged in &mut self.state().log {
+            logged.case.take_if(|case| !case.violations().all(is_final));
+        }
+    }
+
+    pub(super) fn is_out_of_work(&self) -> bool {
+        self.context.work.left() == 0
     }
 
     /// Records that the verdict of `trial` replaces that of `run`. The run is logged as a trial, and its execution is kept unless valid.

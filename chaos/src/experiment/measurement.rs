@@ -2,12 +2,13 @@
 //! fix is later verified against this rate.
 
 use super::lab::{Lab, Purpose};
-use super::rate::Rate;
+use super::rate::{MIN_PASSES, Rate};
 use super::vary::neighbour;
 use super::witness::Witness;
 use crate::check::Property;
 use crate::finding::{Case, Failure, Id, Signature};
 use crate::plan::Plan;
+use chaos_node::Nanos;
 use chaos_property::ScriptEnd;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -84,22 +85,24 @@ impl TrialResult {
 }
 
 /// Measures the failure rate of `plan`. A shrunk plan may fail only under its own schedule, so if its rate is low and the unshrunk
-/// `original` fails more often, the measurement of the original is returned.
+/// `original` fails more often, the measurement of the original is returned. Trials wait for recovery for at most `overtime`.
 pub async fn measure(
     lab: Lab,
     plan: Plan,
     original: Option<Plan>,
     signature: Signature,
+    overtime: Nanos,
 ) -> Measurement {
     let passes =
         |measured: &Measurement| measured.rate.and_then(Rate::passes_needed).unwrap_or(u64::MAX);
-    let own = sample(&lab, plan, &signature).await;
+    let own = sample(&lab, plan, &signature, overtime).await;
     if let Some(mut original) = original
         && original != own.plan
         && passes(&own) > FEW_PASSES
+        && !lab.is_out_of_work()
     {
         original.select_test(own.plan.only_test());
-        let other = sample(&lab, original, &signature).await;
+        let other = sample(&lab, original, &signature, overtime).await;
         if passes(&other) < passes(&own) {
             return Measurement { rejected: Some(own.rate.unwrap_or_default()), ..other };
         }
@@ -107,14 +110,15 @@ pub async fn measure(
     own
 }
 
-async fn sample(lab: &Lab, plan: Plan, signature: &Signature) -> Measurement {
+async fn sample(lab: &Lab, plan: Plan, signature: &Signature, overtime: Nanos) -> Measurement {
     // The number of trials. Simulations and test suites get more, because they are cheaper than clusters and fail more rarely.
     let budget = match () {
         () if lab.context.world.is_quick() => 500,
         () if plan.target.is_test() => 100,
         () => 10,
     };
-    let center = plan.clone();
+    let center = plan.clone().edited(|center| center.limit_overtime(overtime));
+    let is_shortened = center != plan;
     let mut trials = lab.series(Purpose::AnotherSchedule, 4 * budget, move |number| {
         neighbour(&center, number as u64)
     });
@@ -139,10 +143,17 @@ async fn sample(lab: &Lab, plan: Plan, signature: &Signature) -> Measurement {
         rate.count(result.is_recurrence());
         let Rate { failed, of } = *rate;
         // Sampling continues past the budget only if the failure is frequent, but has not been seen often enough yet.
-        let is_settled = failed >= ENOUGH_FAILURES / 2 || of >= 10 * (failed + 1);
-        if failed >= ENOUGH_FAILURES || (number + 1 >= budget && is_settled) {
+        let is_settled =
+            failed >= ENOUGH_FAILURES / 2 || of >= 10 * (failed + 1) || lab.is_out_of_work();
+        // Without a rate no fix can be verified, so a finding whose work is used up still gets one.
+        let suffices =
+            lab.is_out_of_work() && rate.passes_needed().is_some_and(|passes| passes <= MIN_PASSES);
+        if failed >= ENOUGH_FAILURES || suffices || (number + 1 >= budget && is_settled) {
             break;
         }
+    }
+    if is_shortened {
+        lab.discard_timeouts();
     }
     // Require of a fix what all failing runs did, and subtests that failed twice. Other subtest names may be random.
     witnesses.retain(|witness, times| {

@@ -22,11 +22,12 @@
 //! Three rules hold for all experiments:
 //!
 //! * A trial adds evidence and never replaces any. Each is checked and logged, and one with a new failure is kept.
-//! * Budgets count trials, and results are read in the order of the trials. So a conclusion depends neither on the
+//! * Budgets count trials or [work](WorkBudget), and results are read in the order of the trials. So a conclusion depends neither on the
 //!   speed of the machine nor on the number of its CPUs.
 //! * An experiment that is stopped from outside concludes that it is unfinished.
 
 mod acceptance;
+mod budget;
 pub mod control;
 mod drill;
 mod excuses;
@@ -51,6 +52,7 @@ pub mod verification;
 pub mod wipe;
 mod witness;
 
+pub use budget::{Cost, WorkBudget};
 pub use jobs::Watch;
 pub use lab::{Conclusion, Context, Experiment, Lab, Logged, Purpose, Trial, TrialId};
 pub use needed_faults::NeededFaults;

@@ -65,6 +65,9 @@ pub async fn narrow(lab: Lab, run: Case, signature: Signature) -> Narrowed {
             is_provisional = passed.len() < plans.len() || lab.is_unfinished();
             if is_provisional || schedules.start > 0 {
                 break;
+            } else if lab.is_out_of_work() {
+                is_provisional = true;
+                break;
             }
             let took = schedules_to_recur(&lab, case, &signature).await;
             (schedules, is_provisional) = (1..2 * took.unwrap_or(0), took.is_none());
@@ -76,6 +79,7 @@ pub async fn narrow(lab: Lab, run: Case, signature: Signature) -> Narrowed {
                 })
             });
         }
+        discard_timeouts(&lab, &run);
         let Some(case) = narrowed else { return Narrowed { case: None, is_provisional } };
         let case = with_all_checks(&lab, case, &run.plan, &signature).await;
         return Narrowed { is_provisional: is_provisional || case.is_none(), case };
@@ -95,19 +99,30 @@ pub async fn with_only(lab: Lab, run: Case, signature: Signature, kept: Needs) -
     let is_new = |found: &Failure| {
         found.id.needs.is_subset(&kept) && !found.id.is_covered_by(&lab.context.accepted)
     };
-    let mut trials = with_fewer_faults(&lab, plans, 0..1);
-    loop {
-        let (_, trial) = trials.next().await?;
-        if trial.find(&signature).is_some_and(is_new) {
-            drop(trials);
-            return with_all_checks(&lab, trial, &run.plan, &signature).await;
-        }
+    let (mut trials, mut found) = (with_fewer_faults(&lab, plans, 0..1), None);
+    while found.is_none()
+        && let Some((_, trial)) = trials.next().await
+    {
+        found = trial.find(&signature).is_some_and(is_new).then_some(trial);
+    }
+    drop(trials);
+    discard_timeouts(&lab, &run);
+    with_all_checks(&lab, found?, &run.plan, &signature).await
+}
+
+/// Exact trials have a short wait, so their timeouts are not reported as further failures.
+fn discard_timeouts(lab: &Lab, run: &Case) {
+    if lab.context.world == WorldKind::Exact && !run.plan.has_deadline() {
+        lab.discard_timeouts();
     }
 }
 
 /// The number of other schedules that it takes for the failure to recur `RECURRENCES` times. `None` if it is too rare for that.
 async fn schedules_to_recur(lab: &Lab, case: &Case, signature: &Signature) -> Option<usize> {
     let mut plans = vec![case.plan.clone()];
+    if lab.context.world == WorldKind::Exact {
+        plans[0].limit_overtime(short_wait(case, signature));
+    }
     let mut trials = if case.plan.is_derived_script() {
         // Use the same schedules with which the measurement of this plan's failure rate begins.
         lab.series(Purpose::AnotherSchedule, MAX_SCHEDULES, move |number| {
@@ -155,8 +170,8 @@ fn shorten(plans: &mut [Plan], case: &Case, signature: &Signature) {
     let Some(violation) = signature.violation(&case.plan, &case.execution, &case.outcomes) else {
         return;
     };
-    let Some((seen, ready)) = violation.time.zip(case.execution.phases.ready) else { return };
-    let end = seen.saturating_sub(ready) + SLACK;
+    let seen = violation.time.zip(case.execution.phases.ready);
+    let end = seen.map_or(Nanos::MAX, |(seen, ready)| seen.saturating_sub(ready) + SLACK);
     for plan in plans {
         if end < plan.schedule.duration {
             *plan = super::vary::until(plan, end);
@@ -165,12 +180,19 @@ fn shorten(plans: &mut [Plan], case: &Case, signature: &Signature) {
     }
 }
 
-/// Shortens a trial's wait for recovery, unless the violation is that of a time limit, which needs the full wait.
+/// How long the deterministic trials about the failure of this case wait for recovery. Only the counterexample waits in full.
+fn short_wait(case: &Case, signature: &Signature) -> Nanos {
+    let violation = signature.violation(&case.plan, &case.execution, &case.outcomes);
+    let seen = violation.and_then(|violation| violation.time);
+    overtime_to_show(&case.plan, signature.property(), seen, &case.execution)
+}
+
+/// Shortens a trial's wait for recovery. Unless the violation is that of a time limit, the trial then checks no such limit.
 fn limit_overtime(plan: &mut Plan, case: &Case, violation: &Violation) {
     let (property, seen) = (violation.property, violation.time);
-    if seen.is_some() && !property.is_timed() && plan.schedule.wait.overtime.is_some() {
+    if plan.schedule.wait.overtime.is_some() && (seen.is_some() || property.is_timed()) {
         plan.limit_overtime(overtime_to_show(&case.plan, Some(property), seen, &case.execution));
-        plan.oracle.checks.retain(|property| !property.is_timed());
+        plan.oracle.checks.retain(|check| property.is_timed() || !check.is_timed());
     }
 }
 

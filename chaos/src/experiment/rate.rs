@@ -5,6 +5,8 @@ use serde::{Deserialize, Serialize};
 
 /// The significance level: a fix is verified if an unfixed program would pass as many runs with a probability below this.
 const SIGNIFICANCE: f64 = 0.001;
+/// The minimum number of other schedules that must pass in a verification, even for a failure that always occurred.
+pub(super) const MIN_PASSES: u64 = 8;
 /// The maximum number of passing runs in a verification. A failure that would need more is too rare to verify its fix.
 pub(super) const MAX_PASSES: u64 = 2_000;
 

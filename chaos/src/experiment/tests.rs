@@ -516,8 +516,9 @@ fn verified_accepting(
     let context = accepting(ids);
     let failure = case(small.clone(), broken, &context).failures.remove(0);
     let signature = failure.signature();
-    let experiment =
-        Experiment::new(&context, |lab| measure(lab, small.clone(), None, signature.clone()));
+    let experiment = Experiment::new(&context, |lab| {
+        measure(lab, small.clone(), None, signature.clone(), Nanos::MAX)
+    });
     let measured = drive(experiment, broken, usize::MAX).value;
     let with = |faults| vec![small.clone().with_faults(plan(faults).faults().to_vec())];
     let claim = Claim {
@@ -588,6 +589,51 @@ fn a_fix_needs_evidence_and_breadth() {
     }
     let (stopped, _) = verified(&plan("kill"), volatile, durable, 1);
     assert!(stopped.now.of == 5 && stopped.unfinished && !stopped.is_fixed(), "{stopped:?}");
+}
+
+fn with_long_wait(faults: &str) -> Plan {
+    let overtime = Some(Overtime { limit: Overtime::LIMIT, has_deadline: false });
+    plan(faults).edited(|plan| plan.schedule.wait.overtime = overtime)
+}
+
+fn never_recovers(plan: &Plan) -> Recorded {
+    store(plan, Ok(Value::Nil), Err(EventType::Info))
+}
+
+#[test]
+fn a_measurement_waits_briefly_and_ends_early_once_its_work_is_used_up() {
+    let stuck_briefly: Program = |plan| {
+        assert_eq!(plan.schedule.wait.overtime.unwrap().limit, Nanos::from_secs(20));
+        never_recovers(plan)
+    };
+    for (work, failed) in [(u64::MAX, 8), (6, 6), (0, 5)] {
+        let context =
+            Arc::new(Context { work: WorkBudget::new(work), ..Context::new(WorldKind::Exact) });
+        let small = with_long_wait("kill");
+        let signature = case(small.clone(), never_recovers, &context).failures[0].signature();
+        let function = |lab| measure(lab, small.clone(), None, signature, Nanos::from_secs(20));
+        let measured = drive(Experiment::new(&context, function), stuck_briefly, usize::MAX);
+        assert_eq!(measured.value.rate, Some(Rate { failed, of: failed }));
+        assert!(
+            measured.value.plan == small
+                && measured.trials.iter().all(|trial| trial.case.is_none())
+        );
+    }
+}
+
+#[test]
+fn a_fix_that_recovers_slowly_is_verified_in_more_schedules() {
+    let slow: Program = |plan| {
+        let mut execution = durable(plan);
+        execution.phases.end = Nanos::from_secs(200);
+        execution
+    };
+    for (fixed, schedules) in [(durable as Program, 8), (slow, 24)] {
+        let (verification, status) =
+            verified(&with_long_wait("kill"), never_recovers, fixed, usize::MAX);
+        assert!(verification.is_fixed() && status == Status::Valid, "{verification:?}");
+        assert_eq!(verification.now, Rate { failed: 0, of: schedules });
+    }
 }
 
 /// A durable store at which this fault has no effect.
@@ -702,7 +748,8 @@ fn a_measurement_counts_siblings_of_a_rare_failure_and_prefers_a_plan_that_fails
     let measured = |symptom: &str, small: &str| {
         let signature =
             crate::finding::Signature::Symptom { id: symptom.parse().unwrap(), needs_proof: true };
-        let function = |lab| measure(lab, plan(small), Some(plan("kill pause")), signature);
+        let function =
+            |lab| measure(lab, plan(small), Some(plan("kill pause")), signature, Nanos::MAX);
         let Conclusion { value, trials, .. } =
             drive(Experiment::new(&accepting(&[]), function), volatile, 99);
         (value.rate.unwrap().failed, value.plan.faults().len(), trials.len())

@@ -11,11 +11,11 @@ use super::excuses::{settle, without_faults};
 use super::lab::{Lab, Purpose};
 use super::measurement::{MAX_INCONCLUSIVE, TrialResult};
 use super::needed_faults::NeededFaults;
-use super::rate::{MAX_PASSES, Rate};
+use super::rate::{MAX_PASSES, MIN_PASSES, Rate};
 use super::vary::{neighbour, on_behalf_of};
 use super::verdict::Examined;
 use super::witness::Witness;
-use crate::check::Status;
+use crate::check::{PropertyExt, Status, overtime_to_show};
 use crate::diagnostic::Diagnostic;
 use crate::explanation::words::count;
 use crate::finding::{Case, Id, Signature};
@@ -42,10 +42,12 @@ impl Effort {
     pub const REQUESTED: Effort = Effort { max_passes: MAX_PASSES, must_be_clean: true };
 }
 
-/// The minimum number of other schedules that must pass, even for a failure that always occurred. They run before the unshrunk plans.
-const MIN_PASSES: u64 = 8;
 /// The number of schedules in which each unshrunk plan is executed. The first is its original schedule.
 const ORIGINAL_SCHEDULES: u64 = 2;
+
+/// The failure rate was measured with a short wait, in which a slow recovery counts as a failure. If the program recovers that
+/// slowly, the true rate may have been lower, so this many times more schedules must pass.
+const SLOW_RECOVERY: u64 = 3;
 
 const OTHER_FAILURE: &str = "another failure occurred, so fix or accept that first";
 
@@ -358,6 +360,7 @@ pub(super) async fn verify(lab: &Lab, run: &Case, claim: &Claim) -> (Verificatio
         unseen: claim.witnesses.iter().filter(|witness| !witness.is_in(run)).cloned().collect(),
         refutation: None,
         unrelated: None,
+        recovers_slowly: false,
         points: claim.points.as_ref().and_then(|before| before.search(&run.plan)),
     };
     let needed = claim.schedules(lab.context.world);
@@ -367,7 +370,7 @@ pub(super) async fn verify(lab: &Lab, run: &Case, claim: &Claim) -> (Verificatio
     if is_early {
         verifier.originals().await;
     }
-    verifier.neighbours(needed).await;
+    verifier.neighbours(needed * if verifier.recovers_slowly { SLOW_RECOVERY } else { 1 }).await;
     if verifier.is_open() {
         verifier.evidence().await;
     }
@@ -404,12 +407,24 @@ struct Verifier<'a> {
     refutation: Option<Case>,
     /// The first trial of a plan other than the counterexample that has any failure which the workload does not accept.
     unrelated: Option<Case>,
+    /// Whether a schedule of the counterexample has passed only after the short wait of a measurement.
+    recovers_slowly: bool,
     points: Option<Box<dyn PointSearch>>,
 }
 
 impl Verifier<'_> {
     fn is_open(&self) -> bool {
         self.refutation.is_none() && self.result.is_promising()
+    }
+
+    fn outlasts_short_wait(&self, Case { plan, execution, .. }: &Case) -> bool {
+        let property = self.claim.signature.property();
+        let waited =
+            execution.phases.healed.map(|healed| execution.phases.end.saturating_sub(healed));
+        self.lab.context.world == WorldKind::Exact
+            && property.is_some_and(|property| property.is_timed())
+            && !plan.has_deadline()
+            && waited > Some(overtime_to_show(plan, property, None, execution))
     }
 
     /// Records a trial, and returns whether the failure recurred in it. `None` if the trial could not have shown the failure.
@@ -455,6 +470,7 @@ impl Verifier<'_> {
         {
             let counted = self.result.trials();
             let is_broken = trial.is_new(&self.lab.context.accepted);
+            self.recovers_slowly |= self.outlasts_short_wait(&trial);
             match self.judge(trial) {
                 Some(has_failed) => self.result.now.count(has_failed),
                 None if is_broken => {

@@ -1,21 +1,25 @@
-//! The limits on shrinking: time, the number of executions, and interruption.
+//! The limits on shrinking: time, work, and interruption.
 
+use crate::experiment::WorkBudget;
 use crate::interrupt::Interrupt;
 use crate::world::{World, WorldKind};
 use std::time::{Duration, Instant};
 
-const TRIALS: usize = 300;
+/// How long a campaign shrinks in real time. Whether a candidate fails there is partly chance, so more time gains little.
+const REAL_TIME: Duration = Duration::from_secs(30);
+/// The limit for simulated protocols whose steps are far slower than the budget assumes.
+const SIMULATION: Duration = Duration::from_secs(300);
 
-/// Stops shrinking when its time or its executions are used up, or at an interrupt, whichever comes first.
+/// Stops shrinking when its time or its work is used up, or at an interrupt, whichever comes first.
 #[derive(Clone, Debug)]
 pub struct Deadline {
     /// `None` means no time limit, which is what a limit too large for an `Instant` becomes.
     end: Option<Instant>,
-    /// An earlier deadline that applies once the failing plan is small enough for a person to read.
-    enough: Option<Instant>,
-    /// The most executions. Deterministic mode limits these, not time, so the host's load cannot change the result.
-    pub(super) trials: usize,
-    /// Whether to stop at a readable plan. A minimal plan loses its spare operations and waits, and fails more rarely.
+    pub(super) work: WorkBudget,
+    /// Whether shrinking ends as soon as the failing plan is small enough for a person to read.
+    pub(super) ends_when_readable: bool,
+    /// Whether to stop at a readable plan, and to leave work for measuring its failure rate. A minimal plan loses its spare
+    /// operations and waits, and fails more rarely.
     pub(super) keeps_slack: bool,
     interrupt: Interrupt,
 }
@@ -24,29 +28,23 @@ impl Deadline {
     pub fn after(limit: Duration, interrupt: &Interrupt) -> Deadline {
         Deadline {
             end: Instant::now().checked_add(limit),
-            enough: None,
-            trials: usize::MAX,
+            work: WorkBudget::unlimited(),
+            ends_when_readable: false,
             keeps_slack: false,
             interrupt: interrupt.clone(),
         }
     }
 
-    /// A campaign's limit for shrinking one failure. It is short, but extended while the plan is too large to read.
-    pub fn for_shrinking(world: &dyn World, interrupt: &Interrupt) -> Deadline {
-        let (enough, most) = match world.kind() {
-            WorldKind::Sim => (3, 20),
+    /// A campaign's limit for shrinking one failure. In a deterministic mode that is `work`, so the host's load changes nothing.
+    pub fn for_shrinking(world: &dyn World, work: &WorkBudget, interrupt: &Interrupt) -> Deadline {
+        let work = work.clone();
+        match world.kind() {
+            WorldKind::Processes => Deadline::after(REAL_TIME, interrupt),
+            WorldKind::Sim => Deadline { work, ..Deadline::after(SIMULATION, interrupt) },
             WorldKind::Exact => {
-                return Deadline {
-                    trials: TRIALS,
-                    keeps_slack: true,
-                    ..Deadline::after(Duration::MAX, interrupt)
-                };
+                Deadline { work, keeps_slack: true, ..Deadline::after(Duration::MAX, interrupt) }
             }
-            // In real time, whether a candidate fails is partly chance, so more time gains little.
-            WorldKind::Processes => (30, 30),
-        };
-        let enough = Instant::now().checked_add(Duration::from_secs(enough));
-        Deadline { enough, ..Deadline::after(Duration::from_secs(most), interrupt) }
+        }
     }
 
     /// Keeps shrinking a plan that is already readable, until it is minimal.
@@ -65,12 +63,7 @@ impl Deadline {
     /// Stops shrinking as soon as the failing plan is small enough to read.
     #[must_use]
     pub fn or_readable(self) -> Deadline {
-        Deadline { enough: Some(Instant::now()), ..self }
-    }
-
-    /// Whether the earlier deadline, which applies to plans that are small enough to read, has passed.
-    pub(super) fn is_enough(&self) -> bool {
-        self.enough.is_some_and(|enough| Instant::now() >= enough)
+        Deadline { ends_when_readable: true, ..self }
     }
 
     /// Does some work. Also returns a deadline that leaves enough time to do it again.
@@ -84,6 +77,7 @@ impl Deadline {
         self.interrupt.is_set()
     }
 
+    /// Whether the time is over, or the user has interrupted.
     pub fn is_over(&self) -> bool {
         self.interrupt.is_set() || self.end.is_some_and(|end| Instant::now() >= end)
     }

@@ -1,4 +1,4 @@
-//! Shrinking minimizes a failing plan. It tries smaller plans until its budget of trials is spent, and keeps the smallest one that
+//! Shrinking minimizes a failing plan. It tries smaller plans until its budget of work is spent, and keeps the smallest one that
 //! fails as reliably as the original.
 //!
 //! The [`passes`] only propose candidates. [`Shrinker::consider`] executes, caches, counts and accepts them, as in the
@@ -27,7 +27,7 @@ pub use replays::{another_seed, measure};
 pub use shrinker::PassLog;
 pub use trials::{Found, Trials};
 
-use crate::check::{Property, ViolationKind};
+use crate::check::{Property, PropertyExt, ViolationKind, overtime_to_show};
 use crate::experiment::{Rate, vary};
 use crate::facts::Recorded;
 use crate::finding::Failure;
@@ -55,9 +55,18 @@ pub struct Shrunk {
     pub minimal: bool,
     /// Whether a time limit or an interruption ended the search.
     pub is_out_of_time: bool,
+    /// Whether a trial has mistaken a slow recovery for a missing one, so that shrinking began again with whole waits.
+    pub recovers_slowly: bool,
 }
 
 impl Shrunk {
+    /// How long further exact trials of this plan need to wait for recovery.
+    pub fn short_wait(&self, goal: &Goal) -> Nanos {
+        let Some(execution) = &self.execution else { return Nanos::MAX };
+        let seen = goal.evidence(&self.plan, execution, &|| false).and_then(|seen| seen.time);
+        overtime_to_show(&self.plan, goal.signature.property(), seen, execution)
+    }
+
     fn unchanged(plan: Plan, execution: Option<Recorded>) -> Shrunk {
         let passes = PassLog::default();
         Shrunk {
@@ -68,6 +77,7 @@ impl Shrunk {
             passes,
             minimal: false,
             is_out_of_time: false,
+            recovers_slowly: false,
         }
     }
 }
@@ -81,17 +91,19 @@ pub fn shrink(
     deadline: &Deadline,
     progress: &mut dyn FnMut(&Plan),
 ) -> Shrunk {
+    let progress = &mut |plan: &Plan, _: &Recorded| progress(plan);
     shrink_to((plan, None), &Goal::new(kind.clone(), None), world, targets, deadline, progress)
 }
 
 /// Shrinks a plan whose failure matches `goal`. In a deterministic mode, a `known` execution of the plan saves the first trial.
+/// `progress` gets each smaller plan and its execution, both with the short wait of a trial.
 pub fn shrink_to(
     (plan, known): (&Plan, Option<Recorded>),
     goal: &Goal,
     world: &dyn World,
     targets: &Targets,
     deadline: &Deadline,
-    progress: &mut dyn FnMut(&Plan),
+    progress: &mut dyn FnMut(&Plan, &Recorded),
 ) -> Shrunk {
     let (plan, is_deterministic) =
         (changeable(world.complete(plan.clone())), world.kind().is_deterministic());
@@ -116,27 +128,27 @@ pub fn shrink_to(
             goal.evidence_within(plan, execution, &Budget { expired, ..budget })
         },
         repeats: replays::repeats(rate),
+        is_timed: property.is_some_and(|property| property.is_timed()),
         overtime: match world.kind() {
-            WorldKind::Exact => crate::check::overtime_to_show(
-                &plan,
-                property,
-                failed.evidence.time,
-                &failed.execution,
-            ),
+            WorldKind::Exact => {
+                overtime_to_show(&plan, property, failed.evidence.time, &failed.execution)
+            }
             WorldKind::Sim | WorldKind::Processes => Nanos::MAX,
         },
     };
-    let mut proof = None;
-    let progress = &mut |plan: &Plan, execution: &Recorded| {
-        progress(plan);
-        proof = proof.take().or_else(|| goal.proof(plan, execution, &budget));
-    };
+    let (mut proof, mut recovers_slowly) = (None, false);
     let mut found = loop {
+        let overtime = oracle.overtime;
+        let progress = &mut |plan: &Plan, execution: &Recorded| {
+            let plan = &plan.clone().edited(|trial| trial.limit_overtime(overtime));
+            progress(plan, execution);
+            proof = proof.take().or_else(|| goal.proof(plan, execution, &budget));
+        };
         let mut shrinker = Shrinker::new(plan.clone(), failed.clone(), oracle, progress);
         let minimal = passes::run(&mut shrinker, property == Some(Property::SCRIPT));
         match shrinker.finish(minimal) {
-            Some(found) => break found,
-            None => oracle.overtime = Nanos::MAX,
+            Some(found) => break Shrunk { recovers_slowly, ..found },
+            None => (oracle.overtime, recovers_slowly) = (Nanos::MAX, true),
         }
     };
     found.proof = proof;

@@ -3,6 +3,7 @@
 use super::ddmin::ddmin;
 use super::failed::Failed;
 use super::{Deadline, Shrunk, Trials, reseeded};
+use crate::experiment::Cost;
 use crate::experiment::vary::{Fork, neighbour, reschedule};
 use crate::facts::Recorded;
 use crate::plan::{Machine, Plan, Size};
@@ -17,6 +18,9 @@ use std::sync::{Mutex, PoisonError};
 /// The number of schedules in which a candidate script is executed, to measure how reliably it fails.
 pub(super) const SCHEDULES: usize = 3;
 
+/// The number of trials with the counterexample that finding its faults and measuring its failure rate take.
+const LATER_TRIALS: u64 = 12;
+
 type Stop<'a> = dyn Fn() -> bool + Sync + 'a;
 /// A function that builds the candidate plan for an index.
 pub(super) type Candidates<'a> = dyn Fn(usize) -> Plan + Sync + 'a;
@@ -30,6 +34,8 @@ pub(super) struct Oracle<'a> {
     pub judge: &'a (dyn Fn(&Plan, &Recorded, &Stop<'_>) -> Option<Evidence> + Sync),
     /// How many times each candidate is executed. Only real time needs more than one execution.
     pub repeats: usize,
+    /// Whether the violated property has a time limit, as `recovery` does.
+    pub is_timed: bool,
     /// How long the execution of a candidate waits for a cluster that does not recover.
     pub overtime: Nanos,
 }
@@ -80,16 +86,18 @@ pub(super) struct Shrinker<'a> {
     pub attempts: usize,
     /// The maximum number of chunks into which delta debugging splits a list.
     pub pieces: usize,
-    /// Whether shrinking may stop at an earlier deadline once the plan is small enough to read.
+    /// Whether a deadline may end shrinking once the plan is small enough to read.
     pub may_stop_early: bool,
-    /// Whether a candidate was skipped for lack of trials or time.
+    /// Whether a candidate was skipped for lack of work or time.
     pub is_incomplete: bool,
     progress: &'a mut dyn FnMut(&Plan, &Recorded),
     /// A cache of the plans that have passed in deterministic mode, by `identity`, so that none is executed twice.
     passed: BTreeSet<String>,
     counts: Counts,
-    /// The number of trials at which the present pass ends.
-    limit: usize,
+    /// The work that the finding must have left when the present pass ends.
+    floor: u64,
+    /// The cost of the most expensive trial of the last batch, from which the length of the next batch follows.
+    trial_cost: u64,
     log: PassLog,
     /// The number of calls of [`Shrinker::consider`] so far. Each call derives its seeds from this number.
     turn: u64,
@@ -114,7 +122,8 @@ impl<'a> Shrinker<'a> {
             progress,
             passed: BTreeSet::new(),
             counts: Counts::default(),
-            limit: oracle.deadline.trials,
+            floor: 0,
+            trial_cost: oracle.deadline.work.total() / 100,
             log: PassLog::default(),
             turn: 0,
         }
@@ -129,25 +138,39 @@ impl<'a> Shrinker<'a> {
     }
 
     pub fn is_over(&self) -> bool {
-        self.counts.trials >= self.limit || self.stop()()
+        self.room() == 0 || self.stop()()
+    }
+
+    /// The work that the present pass may still spend. A campaign keeps some for the steps after shrinking, but at most half.
+    fn room(&self) -> u64 {
+        let Deadline { work, keeps_slack, .. } = self.oracle.deadline;
+        let later = LATER_TRIALS * Cost::of(&self.plan, &self.failed.execution).run;
+        let kept = if *keeps_slack { later.min(work.total() / 2) } else { 0 };
+        work.left().saturating_sub(self.floor.max(kept))
     }
 
     fn stop(&self) -> impl Fn() -> bool + Sync + use<'a> {
         let Oracle { world, deadline, .. } = self.oracle;
-        let is_readable = self.may_stop_early && Size::of(&self.plan).is_readable();
-        move || {
-            deadline.is_over()
-                || (is_readable && deadline.is_enough())
-                || world.breakdown().is_some()
-        }
+        let is_enough = self.may_stop_early
+            && deadline.ends_when_readable
+            && Size::of(&self.plan).is_readable();
+        move || is_enough || deadline.is_over() || world.breakdown().is_some()
     }
 
-    /// Limits some work to half of the remaining trials, so that it cannot starve what follows.
-    pub fn with_half<T>(&mut self, work: impl FnOnce(&mut Self) -> T) -> T {
-        let whole = self.limit;
-        self.limit -= whole.saturating_sub(self.counts.trials) / 2;
-        let result = work(self);
-        self.limit = whole;
+    /// Limits some passes to half of the remaining work, so that they cannot starve what follows.
+    pub fn with_half<T>(&mut self, passes: impl FnOnce(&mut Self) -> T) -> T {
+        self.with_floor(self.oracle.deadline.work.left() - self.room().div_ceil(2), passes)
+    }
+
+    /// Lets some passes exceed the share of the enclosing ones.
+    pub fn with_all<T>(&mut self, passes: impl FnOnce(&mut Self) -> T) -> T {
+        self.with_floor(0, passes)
+    }
+
+    fn with_floor<T>(&mut self, floor: u64, passes: impl FnOnce(&mut Self) -> T) -> T {
+        let outer = std::mem::replace(&mut self.floor, floor);
+        let result = passes(self);
+        self.floor = outer;
         result
     }
 
@@ -188,7 +211,10 @@ impl<'a> Shrinker<'a> {
             let (offset, failed) =
                 self.first_failure(count * attempts - next, &|offset| trial(next + offset))?;
             let (index, plan) = ((next + offset) % count, trial(next + offset)?);
-            if let Some(failures) = self.reliability(&plan, needed(&plan), schedules(&plan)) {
+            // A pass that has found a failure may exceed its share, to learn how reliable that is.
+            let reliability =
+                |all: &mut Self| all.reliability(&plan, needed(&plan), schedules(&plan));
+            if let Some(failures) = self.with_all(reliability) {
                 (self.plan, self.failed, self.failures) = (plan, failed, failures);
                 self.counts.gains += 1;
                 (self.progress)(&self.plan, &self.failed.execution);
@@ -223,8 +249,8 @@ impl<'a> Shrinker<'a> {
         let Oracle { world, targets, judge, repeats, overtime, .. } = self.oracle;
         let (is_exact, stop, mut from) = (self.is_exact(), &self.stop(), 0);
         while from < count && !self.is_over() {
-            let (length, passed) =
-                ((count - from).min(self.limit - self.counts.trials), &self.passed);
+            let affordable = self.room().div_ceil(2 * self.trial_cost.max(1));
+            let (length, passed) = (affordable.min((count - from) as u64) as usize, &self.passed);
             let begun = Mutex::new(BTreeMap::new());
             let untried = |execution: usize| {
                 let mut plan = plan(from + execution / repeats)?;
@@ -236,11 +262,15 @@ impl<'a> Shrinker<'a> {
                 begun.lock().unwrap_or_else(PoisonError::into_inner).insert(execution, identity);
                 Some(plan)
             };
-            let found = Trials { world, targets, stop }.first_of_some(
+            let (found, costs) = Trials { world, targets, stop }.first_of_some(
                 length * repeats,
                 &untried,
                 &|plan, execution| judge(plan, execution, stop),
             );
+            self.trial_cost = costs.iter().map(|cost| cost.run).max().unwrap_or(self.trial_cost);
+            for cost in costs {
+                self.oracle.deadline.work.charge(cost);
+            }
             // Ignore the trials after the first failure: how many had begun depends on the threads, and must not affect the result.
             let mut begun = begun.into_inner().unwrap_or_else(PoisonError::into_inner);
             begun
@@ -267,13 +297,14 @@ impl<'a> Shrinker<'a> {
         if self.counts.gains > 0
             && plan.schedule.wait.overtime.is_some_and(|whole| whole.limit > overtime)
         {
-            // This last check ignores interruptions, because stopping it would discard the result of the whole shrinking.
-            let trials = Trials { world, targets, stop: &|| false };
-            self.failed.execution = trials
-                .first(1, &|_| plan.clone(), &|plan, execution| {
-                    judge(plan, execution, trials.stop)
-                })?
-                .execution;
+            // This last check ignores interruptions and the budget, because stopping it would discard all that was gained.
+            let whole =
+                world.record_longer(&plan, &self.failed.execution, &|_, _| {}).or_else(|| {
+                    let trials = Trials { world, targets, stop: &|| false };
+                    Some(trials.first(1, &|_| plan.clone(), &|_, _| Some(()))?.execution)
+                })?;
+            judge(&plan, &whole, &|| false)?;
+            self.failed.execution = whole;
         }
         Some(Shrunk {
             passes: self.log,

@@ -1,9 +1,11 @@
 //! Executes a list of plans until one has a wanted result, such as a violation. Shrinking and mutant tests use this.
 
+use crate::experiment::Cost;
 use crate::facts::Recorded;
 use crate::plan::Plan;
 use crate::targets::Targets;
 use crate::world::{Batch, World};
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, PoisonError};
 
@@ -35,20 +37,25 @@ impl Trials<'_> {
         plan: &(dyn Fn(usize) -> Plan + Sync),
         judge: &Judge<'_, T>,
     ) -> Option<Found<T>> {
-        self.first_of_some(count, &|index| Some(plan(index)), judge)
+        self.first_of_some(count, &|index| Some(plan(index)), judge).0
     }
 
-    /// Like `first`, but skips the indexes for which `plan` returns `None`.
+    /// Like `first`, but skips the indexes for which `plan` returns `None`. Also returns the costs of the executions up to the
+    /// one that was found, in order. Later ones do not count, because how many of them began depends on the threads.
     pub(crate) fn first_of_some<T: Send>(
         &self,
         count: usize,
         plan: &(dyn Fn(usize) -> Option<Plan> + Sync),
         judge: &Judge<'_, T>,
-    ) -> Option<Found<T>> {
+    ) -> (Option<Found<T>>, Vec<Cost>) {
         let (next, end, found) = (AtomicUsize::new(0), AtomicUsize::new(count), Mutex::new(None));
-        let batch = FirstOf { trials: self, plan, judge, next, end, found };
+        let batch =
+            FirstOf { trials: self, plan, judge, next, end, found, costs: Mutex::default() };
         self.world.execute(&batch);
-        batch.found.into_inner().unwrap_or_else(PoisonError::into_inner)
+        let mut costs = batch.costs.into_inner().unwrap_or_else(PoisonError::into_inner);
+        costs.retain(|index, _| *index <= batch.end.load(Ordering::Relaxed));
+        let found = batch.found.into_inner().unwrap_or_else(PoisonError::into_inner);
+        (found, costs.into_values().collect())
     }
 }
 
@@ -60,6 +67,7 @@ struct FirstOf<'a, T> {
     /// Plans from this index on are cancelled, because the list ends or an earlier plan had a result.
     end: AtomicUsize,
     found: Mutex<Option<Found<T>>>,
+    costs: Mutex<BTreeMap<usize, Cost>>,
 }
 
 impl<T: Send> Batch for FirstOf<'_, T> {
@@ -88,6 +96,8 @@ impl<T: Send> Batch for FirstOf<'_, T> {
     }
 
     fn ended(&self, index: usize, plan: Plan, execution: Recorded) {
+        let cost = Cost::of(&plan, &execution);
+        self.costs.lock().unwrap_or_else(PoisonError::into_inner).insert(index, cost);
         let Some(what) = (self.judge)(&plan, &execution) else { return };
         let mut found = self.found.lock().unwrap_or_else(PoisonError::into_inner);
         if self.end.fetch_min(index, Ordering::Relaxed) > index {

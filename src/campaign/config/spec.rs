@@ -10,7 +10,7 @@ use super::verifying::use_programs;
 use crate::record::{CampaignStart, RunRecord};
 use crate::report::folder::read_plan;
 use chaos::experiment::verification::{Claim, Effort, Verification};
-use chaos::experiment::{Context, NeededFaults, Watch, Witness, vary};
+use chaos::experiment::{Context, NeededFaults, Watch, Witness, WorkBudget, vary};
 use chaos::finding::Signature;
 use chaos::plan::{Boot, Lineage, Plan};
 use chaos::shrink::Interrupt;
@@ -57,6 +57,7 @@ impl Spec {
             watch: first.as_ref().map(Watch::new),
             may_drill: loaded.is_some_and(|own| own.drill != Some(false) && own.expect.is_none()),
             may_pause: loaded.is_some_and(Workload::pauses_replicas),
+            work: WorkBudget::unlimited(),
             controls: std::sync::Mutex::default(),
         }
     }

@@ -5,12 +5,13 @@ use super::subject::Subject;
 use crate::campaign::store::results::Results;
 use crate::record::{CampaignEvent, Control, Finding, State, WorkloadStart};
 use chaos::diagnostic::Step;
-use chaos::experiment::{control, needs};
+use chaos::experiment::{WorkBudget, control, needs};
 use chaos::finding::Case;
 use chaos::finding::needs::{Needs, unexplained};
 use chaos::plan::{Plan, Property};
 use chaos::world::WorldKind;
 use chaos_checker::Budget;
+use chaos_node::Nanos;
 use std::collections::BTreeSet;
 
 /// The maximum number of findings that are re-executed, shrunk or measured. The others' ids may name needless faults.
@@ -39,7 +40,9 @@ impl Examiner<'_> {
                     seed: run.seed,
                 });
                 let function = |lab| control::description(lab, case);
-                if let Some(diagnosis) = self.conclude(Step::Control, &run, results, function) {
+                let work = &WorkBudget::unlimited();
+                if let Some(diagnosis) = self.conclude(Step::Control, &run, work, results, function)
+                {
                     results.controlled(Control { workload, property, diagnosis });
                 }
             }
@@ -59,7 +62,7 @@ impl Examiner<'_> {
                 if let Some(run) = self.case(&subject.run) {
                     self.find_cause(&mut subject, run, results);
                 }
-                results.examined(subject.cause);
+                results.examined(subject.into_cause());
             }
             self.find_hidden_causes(workload, results);
         }
@@ -81,7 +84,7 @@ impl Examiner<'_> {
                 subject.cause.plan = Some(Box::new(case.plan.clone()));
                 self.find_cause(&mut subject, case, results);
             }
-            results.examined(subject.cause);
+            results.examined(subject.into_cause());
         }
     }
 
@@ -89,7 +92,7 @@ impl Examiner<'_> {
         let run = self.case(&subject.run)?;
         results.emit(&CampaignEvent::Examining(Box::new(subject.run.clone())));
         let function = |lab| needs::with_only(lab, run, subject.signature.clone(), kept);
-        self.conclude(Step::Needs, &subject.run, results, function)
+        self.conclude(Step::Needs, &subject.run, &subject.work, results, function)
     }
 
     fn find_cause(&self, subject: &mut Subject, run: Case, results: &mut Results) {
@@ -100,7 +103,7 @@ impl Examiner<'_> {
         let goal = self.goal(subject);
         let shown = goal.find(&start).map_or(&goal.signature, |(signature, _)| signature);
         let function = |lab| needs::narrow(lab, start, shown.clone());
-        let narrowed = self.conclude(Step::Needs, &subject.run, results, function);
+        let narrowed = self.conclude(Step::Needs, &subject.run, &subject.work, results, function);
         subject.cause.is_provisional = narrowed.is_provisional;
         subject.cause.is_shrunk &= narrowed.case.is_none();
         if let Some(case) = narrowed.case.or(small)
@@ -141,9 +144,9 @@ impl Examiner<'_> {
         let subjects: Vec<_> = findings.iter().take(MAX_FINDINGS).map(Subject::of).collect();
         for mut subject in subjects {
             if let (Some(plan), false) = (self.plan_for(&subject), self.interrupt.is_set()) {
-                let measurement = self.measure(&subject, plan, None, results);
+                let measurement = self.measure(&subject, (plan, None), Nanos::MAX, results);
                 subject.measured(measurement);
-                results.examined(subject.cause);
+                results.examined(subject.into_cause());
             }
         }
     }

@@ -7,6 +7,8 @@
 use super::examiner::TIME_LIMIT;
 use crate::campaign::config::options::WorldOptions;
 use crate::campaign::worlds::needs::WorldNeeds;
+use chaos::experiment::WorkBudget;
+use chaos::facts::Recorded;
 use chaos::plan::Plan;
 use chaos::shrink::{Deadline, Goal, Interrupt, Shrunk, another_seed, shrink_to};
 use chaos::targets::Targets;
@@ -30,7 +32,7 @@ pub fn again<'t>(
     goal: &Goal,
     targets: &'t Targets,
     interrupt: &Interrupt,
-    progress: &mut dyn FnMut(&Plan),
+    progress: &mut dyn FnMut(&Plan, &Recorded),
 ) -> Option<Again<'t>> {
     let simulator = WorldOptions { sim: true, ..WorldOptions::default() };
     let exact = WorldOptions { exact: true, ..WorldOptions::default() };
@@ -45,13 +47,14 @@ fn again_in<'t>(
     goal: &Goal,
     targets: &'t Targets,
     (interrupt, limit): (&Interrupt, Duration),
-    progress: &mut dyn FnMut(&Plan),
+    progress: &mut dyn FnMut(&Plan, &Recorded),
 ) -> Option<Again<'t>> {
     let world = WorldNeeds::of(plan, &options, None).deterministic(targets).ok()??;
     let search = Deadline::after(limit, interrupt);
     let plan = if options.exact { options.machine.assign(plan.clone(), 0) } else { plan.clone() };
     let plan = another_seed(&plan, goal, &*world, targets, &search)?;
-    let deadline = Deadline::for_shrinking(&*world, interrupt).within(Some(TIME_LIMIT));
+    let deadline = Deadline::for_shrinking(&*world, &WorkBudget::of_finding(0), interrupt)
+        .within(Some(TIME_LIMIT));
     let shrunk = shrink_to((&plan, None), goal, &*world, targets, &deadline, progress);
     shrunk.execution.is_some().then_some(Again { world, options, shrunk })
 }
@@ -74,7 +77,7 @@ mod tests {
             let patience = Duration::from_secs(600);
             let limit = (&Interrupt::default(), patience);
             let options = WorldOptions { sim: true, ..WorldOptions::default() };
-            let found = again_in(options, &plan, goal, &targets, limit, &mut |_| {})?;
+            let found = again_in(options, &plan, goal, &targets, limit, &mut |_, _| {})?;
             Some((plan, found.shrunk.plan))
         };
         let raft = "

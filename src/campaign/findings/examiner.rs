@@ -7,18 +7,20 @@ use crate::campaign::config::spec::Spec;
 use crate::campaign::scheduler;
 use crate::campaign::store::results::Results;
 use crate::campaign::store::run_record::Store;
-use crate::campaign::worlds::trials::TrialWorld;
+use crate::campaign::worlds::trials::{Show, TrialWorld};
 use crate::record::{CampaignEvent, RunRecord};
 use crate::report::folder::read_without_messages;
 use chaos::diagnostic::{Diagnostic, Step};
 use chaos::experiment::measurement::{Measurement, measure};
-use chaos::experiment::{Conclusion, Context, Experiment, Lab};
+use chaos::experiment::{Conclusion, Context, Experiment, Lab, WorkBudget};
 use chaos::finding::{Case, Failure};
 use chaos::plan::Plan;
 use chaos::shrink::{Goal, Interrupt, Trials};
 use chaos::targets::Targets;
 use chaos::world::World;
+use chaos_node::Nanos;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 /// The time limit of one step in examining a finding, such as shrinking. It applies in real time or with `--budget`.
@@ -87,18 +89,40 @@ impl Examiner<'_> {
         results.remark(&run.workload, Diagnostic::Unfinished { step, seed: run.seed, error });
     }
 
+    /// Passes events on to `emit`, and adds one whenever the share of the budget that is left has changed.
+    pub(super) fn with_work<'e>(
+        &self,
+        work: &'e WorkBudget,
+        emit: Show<'e>,
+    ) -> impl Fn(&CampaignEvent) + Sync + use<'e> {
+        let is_counted = self.world.kind().is_deterministic() && work.total() != u64::MAX;
+        let shown = AtomicU64::new(u64::MAX);
+        move |event| {
+            let percent = work.left() / (work.total() / 100);
+            if is_counted && shown.swap(percent, Ordering::Relaxed) != percent {
+                emit(&CampaignEvent::WorkLeft { percent });
+            }
+            emit(event);
+        }
+    }
+
     /// Executes the reruns that `function` requests. Reports if they were cut short, and new failures that they showed.
     pub(super) fn conclude<T: Send, F: Future<Output = T> + Send + 'static>(
         &self,
         step: Step,
         run: &RunRecord,
+        work: &WorkBudget,
         results: &mut Results,
         function: impl FnOnce(Lab) -> F,
     ) -> T {
-        let (context, stop) = (Arc::new(self.context(run)), &|| self.interrupt.is_set());
+        let context = Arc::new(Context { work: work.clone(), ..self.context(run) });
+        let stop = &|| self.interrupt.is_set();
         let executor = Trials { world: self.world, targets: self.targets, stop };
         let Conclusion { value, mut trials, is_unfinished } = scheduler::conclude(
-            Trials { world: &TrialWorld::shown(self.world, &results.emitter()), ..executor },
+            Trials {
+                world: &TrialWorld::shown(self.world, &self.with_work(work, &results.emitter())),
+                ..executor
+            },
             Experiment::new(&context, function),
             self.time_limit(),
         );
@@ -134,13 +158,14 @@ impl Examiner<'_> {
     pub(super) fn measure(
         &self,
         subject: &Subject,
-        plan: Plan,
-        original: Option<Plan>,
+        (plan, original): (Plan, Option<Plan>),
+        overtime: Nanos,
         results: &mut Results,
     ) -> Measurement {
         results.emit(&CampaignEvent::Measuring(Box::new(subject.run.clone())));
-        let function = |lab| measure(lab, plan, original, subject.signature.clone());
-        let measured = self.conclude(Step::Measurement, &subject.run, results, function);
+        let function = |lab| measure(lab, plan, original, subject.signature.clone(), overtime);
+        let measured =
+            self.conclude(Step::Measurement, &subject.run, &subject.work, results, function);
         // An interrupted measurement must yield no rate: `--resume` overwrites a saved failure only if it has no rate.
         Measurement { rate: if self.interrupt.is_set() { None } else { measured.rate }, ..measured }
     }

@@ -11,7 +11,7 @@ use crate::campaign::worlds::trials::TrialWorld;
 use crate::record::{CampaignEvent, Finding, ShrunkRun, State};
 use crate::report::folder::{SHRUNK, link_shrunk};
 use crate::report::stored::reproducer::Reproducer;
-use chaos::check::foremost;
+use chaos::check::{check, foremost};
 use chaos::diagnostic::Step;
 use chaos::explanation::counterexample_size;
 use chaos::explanation::machine::{explanation, narrowed_dimensions};
@@ -22,7 +22,7 @@ use chaos::shrink::{self, Deadline, Shrunk, Trials};
 use chaos::workload::steps_of;
 use chaos::world::{World, WorldKind};
 use chaos_checker::Budget;
-use chaos_node::fnv1a;
+use chaos_node::{Nanos, fnv1a};
 use chaos_os::sync::lock;
 use chaos_property::Repeat;
 use std::collections::BTreeSet;
@@ -53,8 +53,8 @@ impl Examiner<'_> {
         }
     }
 
-    fn deadline(&self) -> Deadline {
-        Deadline::for_shrinking(self.world, self.interrupt).within(self.time_limit())
+    fn deadline(&self, subject: &Subject) -> Deadline {
+        Deadline::for_shrinking(self.world, &subject.work, self.interrupt).within(self.time_limit())
     }
 
     /// Shrinks a plan that shows a finding, in the campaign's execution mode. Continues from an interrupted attempt.
@@ -83,8 +83,9 @@ impl Examiner<'_> {
         }
         let shared = Mutex::new(&mut *results);
         let mut needs = None;
-        let progress = &mut |plan: &Plan| {
+        let progress = &mut |plan: &Plan, execution: &Recorded| {
             if !plan.target.is_test() {
+                self.save_provisional(subject, plan, execution, &mut lock(&shared));
                 return announce(subject, Some(plan), &mut lock(&shared));
             }
             let now = plan.exact.machine.as_deref().and_then(narrowed_dimensions);
@@ -97,16 +98,40 @@ impl Examiner<'_> {
         let found = shrink::shrink_to(
             start,
             &self.goal(subject),
-            &TrialWorld::shown(self.world, &|event| lock(&shared).emit(event)),
+            &TrialWorld::shown(
+                self.world,
+                &self.with_work(&subject.work, &|event| lock(&shared).emit(event)),
+            ),
             self.targets,
-            &self.deadline(),
+            &self.deadline(subject),
             progress,
         );
         self.report_if_stopped(&found, subject, results);
+        subject.cause.recovers_slowly |= found.recovers_slowly;
         if let Some(proof) = &found.proof {
             subject.learn(proof, &self.context(&subject.run).accepted);
         }
         found
+    }
+
+    /// Saves the smallest case so far where the counterexample will be, because exact trials are slow.
+    fn save_provisional(
+        &self,
+        subject: &Subject,
+        plan: &Plan,
+        execution: &Recorded,
+        results: &mut Results,
+    ) {
+        let (WorldKind::Exact, Some(folder)) = (self.world.kind(), &subject.run.folder) else {
+            return;
+        };
+        let checks = Vec::from_iter(subject.signature.property());
+        let outcomes = check(&plan.clone().with_checks(checks), execution, &Budget::default());
+        let folder = Some(folder.join(folder_name(subject)));
+        // An error recurs when the final counterexample is saved, and is reported then.
+        if let (saved, None) = self.store().save(plan, execution, outcomes, folder) {
+            results.emit(&CampaignEvent::Provisional { replay: saved.replay });
+        }
     }
 
     fn report_if_stopped(
@@ -125,11 +150,12 @@ impl Examiner<'_> {
     fn shrink(&self, mut subject: Subject, results: &mut Results) {
         let Examiner { world, targets, interrupt, .. } = *self;
         let Some(plan) = self.plan_for(&subject) else { return };
-        let (run, goal, deadline) = (subject.run.clone(), &self.goal(&subject), &self.deadline());
+        let (run, goal, deadline) =
+            (subject.run.clone(), &self.goal(&subject), &self.deadline(&subject));
         let mut again = None;
         if !world.kind().is_deterministic() {
             announce(&subject, None, results);
-            again = elsewhere::again(&plan, goal, targets, interrupt, &mut |plan| {
+            again = elsewhere::again(&plan, goal, targets, interrupt, &mut |plan, _| {
                 announce(&subject, Some(plan), results);
             });
         }
@@ -155,6 +181,8 @@ impl Examiner<'_> {
         };
         let (small, is_expected) =
             (found.plan.clone(), results.so_far().is_expected(&run.workload));
+        let is_short = there.world.kind() == WorldKind::Exact && !subject.cause.recovers_slowly;
+        let overtime = if is_short { found.short_wait(goal) } else { Nanos::MAX };
         let (mut shrunk, mut unsaved) = there.smaller(&mut subject, &plan, found, results);
         if let Some(folder) = &shrunk.folder
             && !is_expected
@@ -163,7 +191,7 @@ impl Examiner<'_> {
             let original =
                 if world.kind() == WorldKind::Exact { self.spec.plan_of(&run) } else { Some(plan) };
             let original = if elsewhere.is_none() { original } else { None };
-            let measured = there.measure(&subject, small, original, results);
+            let measured = there.measure(&subject, (small, original), overtime, results);
             let reproducer =
                 Reproducer { finding: subject.saved(&measured), plan: measured.plan.clone() };
             let folder = self.spec.start.out.join(folder);
@@ -179,7 +207,7 @@ impl Examiner<'_> {
                 subject.measured(measured);
             }
         }
-        results.examined(subject.cause);
+        results.examined(subject.into_cause());
         results.shrunk(shrunk, unsaved);
     }
 

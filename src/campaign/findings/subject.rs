@@ -1,6 +1,7 @@
 //! What is known about a finding while it is examined and shrunk.
 
 use crate::record::{Cause, Finding, RunRecord, SavedFinding};
+use chaos::experiment::WorkBudget;
 use chaos::experiment::measurement::Measurement;
 use chaos::finding::{Failure, Id, Signature};
 use chaos::shrink::PassLog;
@@ -12,6 +13,7 @@ pub struct Subject {
     pub failure: Failure,
     pub signature: Signature,
     pub cause: Cause,
+    pub work: WorkBudget,
 }
 
 impl Subject {
@@ -29,12 +31,18 @@ impl Subject {
             is_provisional: true,
             is_shrunk: false,
             passes: PassLog::default(),
+            spent: 0,
+            recovers_slowly: false,
         });
         let signature = match failure.property() {
             Some(property) if run.has_coarse_ids => Signature::any(property),
             _ => finding.saved().signature(),
         };
-        Subject { run, failure, signature, cause }
+        Subject { run, failure, signature, work: WorkBudget::of_finding(cause.spent), cause }
+    }
+
+    pub fn into_cause(self) -> Cause {
+        Cause { spent: self.work.spent(), ..self.cause }
     }
 
     /// The finding as it is saved for `chaos replay --verify`.

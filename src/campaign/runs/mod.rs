@@ -3,6 +3,7 @@
 mod planner;
 
 use super::config::order::Turn;
+use super::config::source::Source;
 use super::config::spec::Spec;
 use super::scheduler::{self, CHECK_TIMEOUT, RunSource, Task};
 use super::store::coverage::coverage;
@@ -16,8 +17,8 @@ use chaos::check::{Outcome, Violation, ViolationKind, check_timeline, foremost};
 use chaos::diagnostic::Diagnostic;
 use chaos::experiment::verification::Verification;
 use chaos::experiment::{
-    Conclusion, Context, Examined, Experiment, Lab, Purpose, Watch, examine, is_only_stalled,
-    values,
+    Conclusion, Context, Cost, Examined, Experiment, Lab, Purpose, Watch, WorkBudget, examine,
+    is_only_stalled, values,
 };
 use chaos::facts::Recorded;
 use chaos::facts::notes::Note;
@@ -216,7 +217,7 @@ impl RunSource<Checked> for Runs<'_> {
     }
 
     fn wants_files(&self, plan: &Plan, execution: &Recorded) -> bool {
-        logged_error(plan, execution).is_some()
+        logged_error(plan, execution).is_some() || self.defers_repetition(plan, execution)
     }
 
     fn reached(&self, plan: &Plan, time: Nanos) {
@@ -400,6 +401,13 @@ impl<'a> Runs<'a> {
         }
     }
 
+    /// Whether a failure of this run would be saved at once, because it is costly, and its counterexample is repeated anyway.
+    fn defers_repetition(&self, plan: &Plan, execution: &Recorded) -> bool {
+        matches!(self.spec.source, Source::Search(_))
+            && !self.spec.options.no_shrink
+            && Cost::of(plan, execution).run > WorkBudget::PER_FINDING / 10
+    }
+
     /// Adds the details that a saved run needs, such as its messages. The plan is executed again to check determinism
     /// if the run is the first failure of its kind, which reports show, or with `--keep`.
     fn recorded(
@@ -417,7 +425,9 @@ impl<'a> Runs<'a> {
             .and_modify(|id| *id = plan.run_id().min(*id))
             .or_insert(plan.run_id());
         let is_valid = Status::of(outcomes) == Status::Valid;
-        let is_verified = (first == plan.run_id() && !is_valid) || self.spec.options.keep;
+        let is_verified =
+            (first == plan.run_id() && !is_valid && !self.defers_repetition(plan, &execution))
+                || self.spec.options.keep;
         match opened {
             Some(opened) if !is_verified => self.trials.world.record_once(plan, execution, opened),
             _ => self.trials.world.record_shown(

@@ -3,8 +3,9 @@
 use super::cached::Executions;
 use crate::record::CampaignEvent;
 use chaos::driver::{Overdue, RunStatus};
+use chaos::experiment::Cost;
 use chaos::facts::Recorded;
-use chaos::plan::Plan;
+use chaos::plan::{Plan, Size};
 use chaos::world::{Batch, World, WorldKind};
 use chaos_node::Nanos;
 use std::sync::Arc;
@@ -88,6 +89,22 @@ impl World for TrialWorld<'_> {
     ) -> Recorded {
         self.world.record_shown(plan, execution, stop, show)
     }
+
+    fn record_longer(
+        &self,
+        plan: &Plan,
+        shorter: &Recorded,
+        show: &dyn Fn(RunStatus, Nanos),
+    ) -> Option<Recorded> {
+        let whole = self.world.record_longer(plan, shorter, &|status, time| {
+            self.show_status(plan, status, time);
+            show(status, time);
+        })?;
+        if let Some(known) = self.known {
+            known.add(plan, &whole);
+        }
+        Some(whole)
+    }
 }
 
 struct TrialBatch<'a> {
@@ -133,6 +150,14 @@ impl Batch for TrialBatch<'_> {
     fn ended(&self, number: usize, plan: Plan, execution: Recorded) {
         if let Some(known) = self.world.known {
             known.add(&plan, &execution);
+        }
+        if self.world.show.is_some() {
+            log::debug!(
+                "a trial of {} has ended: {:?}",
+                Size::of(&plan),
+                Cost::of(&plan, &execution)
+            );
+            log::trace!("its steps: {:?}", chaos::workload::steps_of(&plan));
         }
         self.world.show(&CampaignEvent::TrialEnded);
         self.batch.ended(number, plan, execution);

@@ -54,6 +54,8 @@ pub struct Terminal {
     is_test: bool,
     /// Whether the user knows that clients slow the campaign down.
     has_named_cost: bool,
+    /// The command that replays the last provisional counterexample.
+    provisional: String,
     /// The failure whose fix `--verify` tests, until a run has failed.
     verifies: Option<Signature>,
     /// What the bar shows, also while no event comes.
@@ -103,6 +105,7 @@ impl Terminal {
             is_slow,
             is_test: false,
             has_named_cost: false,
+            provisional: String::new(),
             verifies: None,
             shown,
             detail,
@@ -340,12 +343,13 @@ impl Sink for Terminal {
             CampaignEvent::Verified(Milestone::Trial) => self.progress.verification_advanced(),
             CampaignEvent::Verified(_) if self.verifies.is_none() => {}
             CampaignEvent::Verified(Milestone::Schedules(count)) => {
-                self.say(&format!("{count} other schedules pass"))?;
+                self.say(&format!("the counterexample passes, also in {count} other schedules"))?;
             }
             CampaignEvent::Verified(Milestone::Originals) => {
                 self.say("the larger run in which it was found passes")?;
             }
             CampaignEvent::Controlling { workload, seed } => {
+                self.progress.work_left = None;
                 let run = words::run(workload, *seed, self.progress.several().is_some());
                 self.progress.follow_up(format!(
                     "repeating {run} with one client and no fault, as a control"
@@ -356,6 +360,12 @@ impl Sink for Terminal {
                 self.say(&format!("the failure of {run} {needs}"))?;
             }
             CampaignEvent::Shrinking { run, size } => self.shrinking(run, *size)?,
+            CampaignEvent::Provisional { replay } if *replay != self.provisional => {
+                self.provisional.clone_from(replay);
+                self.say(&format!("the smallest case so far: {}", text::one_line(replay)))?;
+            }
+            CampaignEvent::Provisional { .. } => {}
+            &CampaignEvent::WorkLeft { percent } => self.progress.work_left = Some(percent),
             CampaignEvent::Shrunk(shrunk) => self.shrunk(shrunk)?,
             CampaignEvent::Interrupted => self.say("interrupted: stopping the runs in progress")?,
             CampaignEvent::Ended(end) => return self.finish(end),

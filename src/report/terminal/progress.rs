@@ -39,6 +39,8 @@ pub(super) struct Progress {
     statuses: BTreeMap<Option<u64>, (RunStatus, Nanos)>,
     /// The failed runs, which are executed again to see whether they reproduce.
     repeated: BTreeSet<(String, u64)>,
+    /// The percentage that is left of the budget of the finding that is being investigated.
+    pub(super) work_left: Option<u64>,
     /// The trials of any kind that have ended.
     trials_ended: u64,
     /// The trials of the verifications under way.
@@ -248,6 +250,7 @@ impl Progress {
         let mut parts = vec![clock(elapsed.as_secs())];
         if let Some(follow_up) = &self.follow_up {
             parts.push(follow_up.clone());
+            parts.extend(self.work_left.map(|percent| format!("{percent} % of its budget left")));
             parts.extend(self.trial().or_else(|| {
                 (self.trials_ended > 0).then(|| words::count(self.trials_ended, "trial"))
             }));

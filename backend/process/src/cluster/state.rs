@@ -99,7 +99,7 @@ impl Cluster {
         self.record(NodeId(1), Note::Diagnostic(diagnostic));
     }
 
-    /// Tells the run's caller whether the run is in overtime, which is the extra wait for a late recovery. Ends the
+    /// Reports to the run's caller whether the run is in overtime, which is the extra wait for a late recovery. Ends the
     /// overtime if the caller has cancelled it, and returns whether the caller has.
     pub(super) fn share_overtime(&mut self, driver: &mut Driver<'_>) -> bool {
         if self.overtime.is_cancelled() {

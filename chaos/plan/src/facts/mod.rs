@@ -50,6 +50,9 @@ pub struct Facts {
     pub declared: Vec<Assertion>,
     /// Whether a deterministic run was executed only once, without a second execution to compare. Its [`Repeat`] is then meaningless.
     pub is_unrepeated: bool,
+    /// Whether the backend has already added the packets and the inputs that a saved run needs.
+    #[serde(skip)]
+    pub is_recorded: bool,
     /// The work that a deterministic run cost. Only the host measures it, and it is not part of the stored trace.
     #[serde(skip)]
     pub work: Option<Work>,
@@ -101,6 +104,20 @@ pub struct RecordedRun<'a> {
 }
 
 impl Recorded {
+    /// Whether both runs had the same operations and observations until their faults ended.
+    pub fn begins_like(&self, other: &Recorded) -> bool {
+        let Some(healed) = self.phases.healed else { return false };
+        let start = |run: &'_ Recorded| {
+            let events = run.history.partition_point(|event| event.time.0 <= healed.0);
+            (events, run.trace.partition_point(|traced| traced.time <= healed))
+        };
+        let (events, observations) = start(self);
+        (other.phases.ready, other.phases.healed) == (self.phases.ready, self.phases.healed)
+            && start(other) == (events, observations)
+            && other.history[..events] == self.history[..events]
+            && other.trace[..observations] == self.trace[..observations]
+    }
+
     /// An empty run that holds only the reason why it cannot be checked.
     pub fn inconclusive(reason: String) -> Recorded {
         Execution { trouble: Some(reason), ..Execution::default() }.into()

@@ -8,6 +8,9 @@ pub struct Work {
     pub tester: KernelEntries,
     /// Also of client programs and test commands.
     pub nodes: KernelEntries,
+    /// The cost of the boot before the plan, which runs may share. It is not stored.
+    #[serde(skip)]
+    pub boot: u64,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -28,8 +31,9 @@ impl Work {
     }
 
     #[must_use]
-    pub fn since(self, earlier: Work) -> Work {
-        Work { tester: self.tester.since(earlier.tester), nodes: self.nodes.since(earlier.nodes) }
+    pub fn after_boot(self, boot: Work) -> Work {
+        let (tester, nodes) = (self.tester.since(boot.tester), self.nodes.since(boot.nodes));
+        Work { tester, nodes, boot: boot.cost() }
     }
 }
 

@@ -106,6 +106,18 @@ pub trait World: Sync {
         self.record_unless(plan, execution, stop)
     }
 
+    /// Executes and records a plan that only waits longer for recovery than that of `shorter` did, which spares a second
+    /// execution. None if the backend gains nothing from that.
+    #[doc(hidden)]
+    fn record_longer(
+        &self,
+        _plan: &Plan,
+        _shorter: &Recorded,
+        _show: &dyn Fn(RunStatus, Nanos),
+    ) -> Option<Recorded> {
+        None
+    }
+
     /// Like `record`, but does not execute the plan again, because it gets the opened files from [`Batch::ended_with_files`].
     fn record_once(&self, plan: &Plan, execution: Recorded, _opened: OpenedFiles) -> Recorded {
         self.record(plan, execution)

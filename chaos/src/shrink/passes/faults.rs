@@ -71,7 +71,7 @@ fn simpler(planned: &PlannedFault, nodes: u16) -> Vec<PlannedFault> {
         .into_iter()
         .map(|fault| PlannedFault { fault, ..planned.clone() })
         .collect();
-    // Keep a trigger at an I/O point, which tells the reader more than a time that happens to hit that point.
+    // Keep a trigger at an I/O point, which explains more than a time that happens to hit that point.
     if !matches!(planned.when, Moment::Anytime | Moment::Point { .. } | Moment::Startup) {
         faults.push(PlannedFault { when: Moment::Anytime, ..planned.clone() });
     }

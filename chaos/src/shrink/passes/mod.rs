@@ -63,7 +63,11 @@ pub(super) fn run(shrinker: &mut Shrinker<'_>, keeps_steps: bool) -> bool {
         shrinker.with_half(script::derive);
         shrinker.pass("values", operations::unpad);
         let gains = shrinker.gains();
-        shrinker.with_half(|shrinker| reduce(shrinker, keeps_steps));
+        if shrinker.is_exact() {
+            shrinker.with_half(|shrinker| reduce(shrinker, keeps_steps));
+        } else {
+            reduce(shrinker, keeps_steps);
+        }
         (shrinker.attempts, shrinker.pieces) = (1, usize::MAX);
         // The smaller plan shows which events matter, so try again to turn it into a script.
         if shrinker.gains() > gains {

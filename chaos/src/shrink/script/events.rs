@@ -5,6 +5,7 @@ use crate::faults::partition::{Partition, Shape};
 use crate::faults::{Fault, was_injected};
 use crate::plan::{IoPoint, Moment, Plan};
 use crate::shrink::failed::{Failed, Happened, happened};
+use chaos_checker::EventType;
 use chaos_node::{Nanos, NodeId, Op, Role, Value};
 use chaos_property::{Evidence, Execution, Operation, Timeline};
 use serde_json::json;
@@ -21,6 +22,8 @@ pub(super) struct Events {
     pub(super) hides_leader: bool,
     /// The indexes of the fewest requests that could show the violation, such as a write and the read that misses it.
     pub(super) core: Vec<usize>,
+    /// The keys whose final reads never succeeded, although no node has crashed.
+    pub(super) unreadable: BTreeSet<Value>,
     pub(super) ready: Nanos,
     /// When the violation was visible, or when the faults ended if that was earlier.
     pub(super) end: Nanos,
@@ -53,6 +56,8 @@ pub(super) struct Request {
     /// When the request's follow-up operations, such as the release of a lock, had completed.
     pub(super) released: Nanos,
     pub(super) is_ok: bool,
+    /// Whether its response said that it had no effect.
+    pub(super) is_refused: bool,
     pub(super) is_read: bool,
     pub(super) is_direct: bool,
     pub(super) once: bool,
@@ -92,6 +97,7 @@ impl Events {
             core: core(plan, failed, &timeline, &requests),
             hides_leader: elections.iter().all(|election| election.write.is_some())
                 && has_several_writers(plan, execution, &timeline),
+            unreadable: unreadable(plan, failed, &timeline),
             requests,
             elections,
             ready: execution.phases.ready.unwrap_or_default(),
@@ -217,6 +223,7 @@ fn requests(timetable: &Plan, failed: &Failed, timeline: &Timeline<'_>) -> Vec<R
                 end,
                 released: end,
                 is_ok: operation.ok().is_some(),
+                is_refused: operation.end.is_some_and(|end| end.kind == EventType::Fail),
                 is_read: is_read(timetable, operation),
                 is_direct: planned.direct,
                 once: planned.once,
@@ -250,6 +257,7 @@ fn of_baseline(plan: &Plan, failed: &Failed, operation: &Operation<'_>) -> Optio
         end,
         released: end,
         is_ok: true,
+        is_refused: false,
         is_read: false,
         is_direct: false,
         once: false,
@@ -302,6 +310,19 @@ fn has_several_writers(plan: &Plan, execution: &Execution, timeline: &Timeline<'
     BTreeSet::from_iter(writes.filter_map(|write| write.ok()?.node.as_ref())).len() > 1
 }
 
+fn unreadable(plan: &Plan, failed: &Failed, timeline: &Timeline<'_>) -> BTreeSet<Value> {
+    let Execution { phases, nodes, .. } = &*failed.execution;
+    let (Some(healed), None) = (phases.healed, phases.recovered) else { return BTreeSet::new() };
+    if !failed.evidence.events.is_empty() || nodes.iter().any(|node| node.crashed.is_some()) {
+        return BTreeSet::new();
+    }
+    let successes = timeline.operations.iter().filter(|operation| operation.ok().is_some());
+    let late = successes.filter(|operation| operation.call.time.0 >= healed.0);
+    let readable = Vec::from_iter(late.map(Operation::key));
+    let keys = plan.load.final_reads.iter();
+    keys.filter(|key| !readable.contains(&crate::client::to_checker(key))).cloned().collect()
+}
+
 /// The read that shows a violation, if the checker's explanation ends with a read.
 pub(super) fn wrong_read<'a>(
     plan: &Plan,
@@ -324,7 +345,14 @@ fn core(plan: &Plan, failed: &Failed, timeline: &Timeline<'_>, requests: &[Reque
     let is_earlier =
         |write: &Request| has_key(write) && write.is_ok && !write.is_read && write.end <= call;
     let writes = (0..requests.len()).filter(|index| is_earlier(&requests[*index]));
-    let write = writes.max_by_key(|index| requests[*index].is_named);
+    let is_misread = |write: &Request| {
+        has_key(write)
+            && write.is_named
+            && write.is_refused
+            && read.ok().is_some_and(|end| end.value == crate::client::to_checker(&write.op.value))
+    };
+    let misread = requests.iter().position(is_misread);
+    let write = misread.or_else(|| writes.max_by_key(|index| requests[*index].is_named));
     // If the wrong read was a final read, it needs no step, because final reads follow every script.
     let own = requests.iter().position(|own| own.is_named && own.is_read && own.call == call);
     write.into_iter().chain(own).collect()

@@ -6,6 +6,7 @@
 
 mod bursts;
 mod events;
+mod onset;
 mod plans;
 mod slice;
 #[cfg(test)]
@@ -34,8 +35,9 @@ const VIOLATIONS: usize = 12;
 /// A pass's name, its function that picks subsets of a run's events, and the schedules to try if the run had elections.
 type Guess = (&'static str, fn(&Events) -> Vec<Slice>, usize);
 
-/// The ways to guess which events caused a violation. Guesses that yield the shortest scripts come first.
-const GUESSES: [Guess; 7] = [
+/// The ways to guess which events caused a violation. After the onset, guesses that yield the shortest scripts come first.
+const GUESSES: [Guess; 8] = [
+    ("script: onset", Events::onsets, 1),
     ("script: overlap", Events::overlaps, 1),
     ("script: one fault", Events::simple, 1),
     ("script: two faults", |events| events.windows(2), 1),
@@ -55,17 +57,25 @@ pub(super) fn derive(shrinker: &mut Shrinker<'_>) {
         && !run.schedule.start.is_empty
     {
         let (mut failed, targets) = (shrinker.failed.clone(), shrinker.oracle.targets);
+        let is_timed = shrinker.oracle.is_timed;
         let source = |failed: &Failed| Source {
             run: run.clone(),
             events: Events::of(&run, failed),
             targets,
+            is_timed,
         };
-        let first = source(&failed);
+        let mut first = source(&failed);
         // The first violation of a run may need a narrow race while a later one is easy to reproduce, so try several.
         for _ in 0..VIOLATIONS {
             let mut next = source(&failed);
-            next.events.injections.retain(|fault| first.events.has_fault_like(&run, fault));
-            next.derive(shrinker, &[("script: at a victim", Events::at_victim, 1)]);
+            if let Some(write) = next.events.misread_write() {
+                if first.events.misread_write().is_some_and(|earliest| write.call < earliest.call) {
+                    first = next;
+                }
+            } else {
+                next.events.injections.retain(|fault| first.events.has_fault_like(&run, fault));
+                next.derive(shrinker, &[("script: at a victim", Events::at_victim, 1)]);
+            }
             if shrinker.failures > 1 || skip_violation(&run, &mut failed, shrinker).is_none() {
                 break;
             }
@@ -90,6 +100,7 @@ struct Source<'a> {
     run: Plan,
     events: Events,
     targets: &'a Targets,
+    is_timed: bool,
 }
 
 impl Source<'_> {
@@ -117,15 +128,20 @@ impl Source<'_> {
                 });
             });
         }
-        if let Some(mut best) = best {
-            shrinker.pass("script: slower", |shrinker| {
-                self.edit(shrinker, &mut best, |slice| slice.pace = Pace::Timed(2));
-            });
-            shrinker.pass("script: events", |shrinker| self.remove_events(shrinker, &mut best));
-            shrinker.pass("script: writes", |shrinker| self.write_less(shrinker, &mut best));
-            shrinker.pass("script: waits", |shrinker| self.remove_waits(shrinker, &mut best));
-            shrinker.pass("script: no restart", |shrinker| shrinker.fixpoint(&without_kills));
+        // The work that is kept for other passes is not needed once there is a script.
+        if let Some(best) = best {
+            shrinker.with_all(|shrinker| self.refine(shrinker, best));
         }
+    }
+
+    fn refine(&self, shrinker: &mut Shrinker<'_>, mut best: Slice) {
+        shrinker.pass("script: slower", |shrinker| {
+            self.edit(shrinker, &mut best, |slice| slice.pace = Pace::Timed(2));
+        });
+        shrinker.pass("script: events", |shrinker| self.remove_events(shrinker, &mut best));
+        shrinker.pass("script: writes", |shrinker| self.write_less(shrinker, &mut best));
+        shrinker.pass("script: waits", |shrinker| self.remove_waits(shrinker, &mut best));
+        shrinker.pass("script: no restart", |shrinker| shrinker.fixpoint(&without_kills));
     }
 
     /// The plan that replays a subset of the run's events as a script, with the seeds of the best plan so far.
@@ -134,9 +150,13 @@ impl Source<'_> {
         if !slice.bursts.is_empty() {
             acts = plans::with_new_values(&self.run, self.targets, acts).unwrap_or_default();
         }
-        plans::with_steps(&self.run, &self.events, &acts)
-            .with_seed(best.id.seed)
-            .edited(|new| new.exact.boot = best.exact.boot.clone())
+        plans::with_steps(&self.run, &self.events, &acts).with_seed(best.id.seed).edited(|new| {
+            new.exact.boot = best.exact.boot.clone();
+            // Repeated and concurrent requests before and after the faults only serve the check of the recovery.
+            if !self.is_timed && !self.events.core.is_empty() {
+                (new.baseline.streak, new.baseline.concurrency) = (0, None);
+            }
+        })
     }
 
     fn consider(

@@ -23,6 +23,8 @@ pub(super) struct Slice {
     pub(super) bursts: Vec<Burst>,
     /// Whether faults that an I/O point triggered in the run wait for that point in the script too.
     pub(super) watches: bool,
+    /// Whether the script ends soon after its last step, instead of lasting until the time of the original violation.
+    pub(super) ends_soon: bool,
 }
 
 /// Consecutive writes of which only the number matters, and the time span of the run that they replace.
@@ -71,6 +73,7 @@ impl Events {
             pace,
             bursts,
             watches: true,
+            ends_soon: false,
         }
     }
 

@@ -30,15 +30,20 @@ fn script(
     let oracle = Oracle {
         world,
         targets,
-        deadline: &Deadline::for_shrinking(world, &Interrupt::default()),
+        deadline: &Deadline::for_shrinking(
+            world,
+            &crate::experiment::WorkBudget::of_finding(0),
+            &Interrupt::default(),
+        ),
         judge: &|plan, execution, stop| goal.evidence(plan, execution, stop),
         repeats: 1,
+        is_timed: false,
         overtime: Nanos::MAX,
     };
     let progress = &mut |_: &Plan, _: &crate::facts::Recorded| {};
     let mut shrinker = Shrinker::new(plan.clone(), failed.clone(), oracle, progress);
     let guesses = Vec::from_iter(GUESSES.into_iter().filter(|guess| guess.0.contains(name)));
-    Source { run: plan.clone(), events: Events::of(plan, failed), targets }
+    Source { run: plan.clone(), events: Events::of(plan, failed), targets, is_timed: false }
         .derive(&mut shrinker, &guesses);
     (shrinker.failures > 1).then_some(shrinker.plan)
 }
@@ -134,6 +139,58 @@ impl World for Stub<'_> {
     fn record(&self, _: &Plan, execution: Recorded) -> Recorded {
         execution
     }
+}
+
+/// A correct run with a long outage of all nodes.
+fn with_outage() -> (Plan, Recorded) {
+    let keys = "keys: 2\nduration: 4s\nrate: 20/s\noperations: { put: 1, get: 1 }\n\
+                faults: [kill: { victims: [all], every: 2s, lasts: 2s }]";
+    let plan = draw::plan(&workload("", keys), 1);
+    let execution = execute(&plan, &crate::test_targets());
+    (plan, execution)
+}
+
+#[test]
+fn the_script_for_a_refused_write_has_that_write() {
+    let (plan, mut execution) = with_outage();
+    let is_read = |event: &&chaos_checker::Event| {
+        event.kind == EventType::Ok && event.f == "get" && !event.value.is_nil()
+    };
+    let value = execution.history.iter().find(is_read).unwrap().value.clone();
+    let writes = Timeline::of(&execution).operations;
+    let end = writes.iter().find(|write| write.call.value == value).unwrap().end.unwrap().index;
+    execution.history.iter_mut().find(|event| event.index == end).unwrap().kind = EventType::Fail;
+    let goal = Goal::showing(crate::finding::Signature::any(crate::plan::Property::LINEARIZABLE));
+    let evidence = goal.evidence(&plan, &execution, &|| false).unwrap();
+    let events = Events::of(&plan, &Failed { execution, evidence });
+    assert_eq!(crate::client::to_checker(&events.misread_write().unwrap().op.value), value);
+}
+
+#[test]
+fn the_onset_of_an_unreadable_key_is_its_last_success_and_the_faults_of_its_next_writes() {
+    let (plan, mut execution) = with_outage();
+    let onsets = |execution: &Recorded| {
+        let failed = Failed { execution: execution.clone(), evidence: Default::default() };
+        let events = Events::of(&plan, &failed);
+        (events.onsets(), events)
+    };
+    assert!(onsets(&execution).0.is_empty(), "the cluster has recovered");
+
+    let down = execution.faults[0].applied.unwrap();
+    for end in execution.history.iter_mut().filter(|event| event.time.0 > down.0) {
+        if end.kind != EventType::Invoke && end.key == Some("k2".into()) {
+            end.kind = EventType::Info;
+        }
+    }
+    execution.phases.recovered = None;
+    let (slices, events) = onsets(&execution);
+    let [alone, with_writes] = &slices[..] else { panic!("{slices:?}") };
+    let writes = Vec::from_iter(with_writes.requests.iter().map(|index| &events.requests[*index]));
+    assert!(alone.requests.is_empty() && alone.injections == with_writes.injections);
+    assert!(!alone.injections.is_empty());
+    assert!(alone.injections.iter().all(|index| events.injections[*index].record == 0));
+    assert!(writes.iter().all(|write| write.op.key == "k2".into() && !write.is_read));
+    assert!(writes[0].is_ok && writes.len() > 1 && writes[1..].iter().all(|write| !write.is_ok));
 }
 
 #[test]
@@ -244,6 +301,7 @@ fn a_late_response_of_a_deposed_leader_is_no_election() {
             end: Nanos(end),
             released: Nanos(end),
             is_ok: true,
+            is_refused: false,
             is_read: false,
             is_direct: false,
             once: false,

@@ -413,6 +413,7 @@ impl<'a> Translator<'a> {
                 let others = self.healthy();
                 self.acts.push(Act::send(read.op.clone(), read.once, others, SEND_WITHIN, true));
             }
+            _ if self.slice.ends_soon => self.wait(SLACK),
             _ if self.faults.iter().any(|fault| fault.is_open) || self.events.core.is_empty() => {
                 self.wait(SLACK.max(self.events.end.saturating_sub(self.now) * 2));
             }

@@ -44,13 +44,14 @@ impl Stub {
         let evidence =
             |plan: &Plan| Some(Evidence { time: Some(fails(plan)?), ..Evidence::default() });
         let mut deadline = Deadline::after(Duration::MAX, &Interrupt::default());
-        deadline.trials = self.trials;
+        deadline.work = crate::experiment::WorkBudget::new(self.trials as u64);
         let oracle = Oracle {
             world: self,
             targets: &crate::test_targets(),
             deadline: &deadline,
             judge: &|plan, _, _| evidence(plan),
             repeats: 1,
+            is_timed: false,
             overtime: Nanos::MAX,
         };
         let failed =

@@ -154,14 +154,19 @@ fn every_smaller_plan_has_the_boot_of_the_original() {
 }
 
 #[test]
-fn an_exact_run_shrinks_alike_on_any_number_of_cpus_until_its_trials_are_used_up() {
+fn an_exact_run_shrinks_alike_on_any_number_of_cpus_until_its_work_is_used_up() {
     let targets = crate::test_targets();
     let text = "target: { name: raft, mutant: answer-before-commit }\nnodes: 3\nrate: 20/s\nfaults: [partition: {}]";
     let plan = draw::plan(&load("w.yaml", text, &targets).unwrap(), 3);
     let kind = ViolationKind::any(crate::plan::Property::LINEARIZABLE);
     let [one, many] = [1, 7].map(|threads| {
         let world = Booting(Simulator { targets: &targets, threads, run_timeout: None });
-        let deadline = Deadline::for_shrinking(&world, &Interrupt::default()).minimizing();
+        let deadline = Deadline::for_shrinking(
+            &world,
+            &crate::experiment::WorkBudget::new(4000),
+            &Interrupt::default(),
+        )
+        .minimizing();
         let found = shrink(&plan, &kind, &world, &targets, &deadline, &mut |_| {});
         assert!(!found.minimal && !found.is_out_of_time && found.passes.trials() >= 40);
         (found.passes.trials(), found.plan)
