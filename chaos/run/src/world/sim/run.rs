@@ -21,7 +21,7 @@ use crate::world::{Storage, WorldKind};
 use chaos_network::{Endpoint, Fate, LinkParams, Links, Sent};
 use chaos_node::{Action, Message, Nanos, NodeId, Observation, Promise, Target};
 use chaos_plan::plan::{ClusterSpec, Plan};
-use chaos_property::{Execution, Phases, TraceHash, Traced};
+use chaos_property::{Crash, Execution, Phases, TraceHash, Traced};
 use rustc_hash::FxHasher;
 use std::collections::BTreeMap;
 use std::hash::{Hash, Hasher};
@@ -485,6 +485,12 @@ impl Run<'_> {
             if may_fail && self.is_stopped_by_disk(node, actions, place, dies) {
                 return actions.clear();
             }
+            if let Action::Send { to, .. } = actions[place]
+                && (to.0 == 0 || usize::from(to.0) > self.machines.len())
+            {
+                self.crash_at_send(node, to);
+                return actions.clear();
+            }
             if let Some(steps) = &mut self.steps {
                 cold_path();
                 steps.carry_out(&actions[place]);
@@ -500,6 +506,15 @@ impl Run<'_> {
             cold_path();
             self.die(node);
         }
+    }
+
+    /// A message to a node that does not exist crashes its sender, as it does on real processes.
+    #[cold]
+    fn crash_at_send(&mut self, node: NodeId, to: NodeId) {
+        let last_words = format!("{node} sent a message to {to}, which is not among its peers");
+        let crash = Crash { time: self.now, status: "panicked".to_owned(), last_words };
+        self.machine(node).crashed = Some(crash);
+        self.die(node);
     }
 
     /// Whether the disk refuses the action at this place, or delays it with the rest.

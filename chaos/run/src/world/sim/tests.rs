@@ -94,6 +94,35 @@ fn run_with(faults: &[(u64, u64, Fault)]) -> Recorded {
     execute(&plan, &targets)
 }
 
+#[test]
+fn a_message_to_a_node_that_does_not_exist_crashes_its_sender() {
+    struct Stray(NodeId);
+    impl Node for Stray {
+        fn start(&mut self, ctx: &mut Context<'_>) {
+            ctx.send(self.0, &());
+        }
+        fn receive(&mut self, _: &mut Context<'_>, _: NodeId, _: &[u8]) {}
+        fn timeout(&mut self, _: &mut Context<'_>, _: Timer) {}
+        fn request(&mut self, _: &mut Context<'_>, _: Ticket, _: Request) {}
+    }
+    impl Target for Stray {
+        fn name(&self) -> &'static str {
+            "ticker"
+        }
+        fn about(&self) -> &'static str {
+            "sends to a wrong node"
+        }
+        fn node(&self, _: &NodeConfig) -> Result<Box<dyn Node>, ConfigError> {
+            Ok(Box::new(Stray(self.0)))
+        }
+    }
+    for stray in [&Stray(NodeId(0)), &Stray(NodeId(2))] {
+        let targets = crate::test_targets().with(&[stray]);
+        let crash = execute(&calm(&targets), &targets).nodes[0].crashed.clone().unwrap();
+        assert!(crash.last_words.contains(&format!("to {}, which is not", stray.0)), "{crash:?}");
+    }
+}
+
 /// With one fault, for half of the time.
 fn run(fault: Fault) -> Recorded {
     run_with(&[(200, 500, fault)])
