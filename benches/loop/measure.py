@@ -1,11 +1,12 @@
 #!/usr/bin/env python3
-"""Measures the loop "run, read, edit, verify" for six failures.
+"""Measures the loop "run, read, edit, verify" for planted bugs, and for reported bugs of published releases.
 
     benches/loop/measure.py new=target/release/chaos release=chaos
 
 Each cell has the CPU and the wall seconds since the start of the campaign, with `-j 1`. A counterexample counts when its
 campaign has exited. The memory is the peak of all processes together (PSS), sampled each second. An arm uses the kernel
 `chaos-linux` beside its program, or else the one in the cache. It needs a C compiler and Debian's busybox-static.
+benches/hunt/with installs the releases, and their fix is an upgrade to the release that has it.
 """
 
 import argparse
@@ -27,9 +28,9 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
 from benches.bugs.score import BINARIES, Arm, build, parse_arm, print_row
 from benches.containers import image
-from benches.hunt.benchmark.bugs import ROOT
+from benches.hunt.benchmark.bugs import REPORTED, ROOT, SOFTWARE, install, load
 from benches.hunt.benchmark.campaign import family
-from benches.hunt.benchmark.generic import DATE
+from benches.hunt.benchmark.generic import DATE, generic_workload
 
 FLAGS = f"-n 500 --fail-fast --seed 1 --dates-from {DATE} -j 1"
 FAILED_RUN = re.compile(r"(run|seed) \d+.*: ")
@@ -46,12 +47,25 @@ class Failure:
     # Shell commands.
     fix: str
     prepare: str = ""
+    # The text of `w.yaml`, and the software that it needs before and after the fix.
+    workload: str = ""
+    software: tuple[str, ...] = ()
 
 
 def planted(name: str, server: str, bug: str) -> Failure:
     prepare = f"cp {shlex.quote(str(BINARIES / server))} server; echo {bug} > bug"
     prepare += f"; sed -i '/env:/d; s/run: .*/run: read BUG < bug; export BUG; exec .\\/server/' {server}.yaml"
     return Failure(name, "benches/bugs", f"run {server}.yaml --exact {FLAGS}", "echo none > bug", prepare)
+
+
+def published(name: str, fault: str) -> Failure:
+    """The workload has only the kind of fault that the bug needs, because other bugs of the release would fail the verification."""
+    bug = next(bugs[name] for bugs in map(load, REPORTED) if name in bugs)
+    assert bug.fixed and bug.fixed.software
+    software = bug.software, bug.fixed.software
+    before, after = (f"rm -rf software; cp -a {shlex.quote(str(SOFTWARE / release))} software" for release in software)
+    workload = generic_workload(bug).replace("default_faults: thorough", f"faults: [{fault}]")
+    return Failure(name, "benches/hunt", f"run w.yaml --exact {FLAGS}", after, before, workload, software)
 
 
 FAILURES = [
@@ -61,6 +75,9 @@ FAILURES = [
     planted("storage", "recovery", "torn-tail-kept"),
     Failure("compose-crash", "benches/loop/compose", f"run compose.yaml --exact --images box.tar {FLAGS}", "sed -i 's/ || exit 1//' monitor.sh"),
     Failure("race", "benches/loop/race", f"test {FLAGS} -- ./race", f"sed -i 's/lock = 0/lock = 1/' race.c; {COMPILE_RACE}", COMPILE_RACE),
+    published("nedb-load", "kill: {}"),
+    published("duckdb-revert", "disk: { kinds: [full] }"),
+    published("redis-folder", "power-cut: {}"),
 ]
 
 
@@ -90,7 +107,8 @@ class Stopwatch:
 
     def run(self, command: list[str]) -> tuple[int, str]:
         began, before, output, done = time.monotonic(), sum(os.times()[2:4]), "", Event()
-        with subprocess.Popen(command, cwd=self.folder, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as process:
+        environment = os.environ | {"PATH": f"{self.folder / 'software/bin'}:{os.environ['PATH']}"}
+        with subprocess.Popen(command, cwd=self.folder, env=environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as process:
             Thread(target=self.sample_memory, args=(process.pid, done), daemon=True).start()
             assert process.stdout
             for line in process.stdout:
@@ -106,7 +124,12 @@ class Stopwatch:
 def measure(failure: Failure, arm: Arm, out: Path) -> float | None:
     """Prints its row. Returns the CPU time of the whole loop, if the fix was verified."""
     folder = out / arm.name / failure.name
-    shutil.copytree(ROOT / failure.folder, folder, ignore=shutil.ignore_patterns("reports"))
+    # The workloads of published releases name their files from the root of the repository.
+    shutil.copytree(ROOT / failure.folder, folder / failure.folder if failure.software else folder, ignore=shutil.ignore_patterns("reports"))
+    for release in failure.software:
+        install(release)
+    if failure.workload:
+        (folder / "w.yaml").write_text(failure.workload)
     (folder / "box.tar").write_bytes(image())
     subprocess.run(["sh", "-ec", failure.prepare], cwd=folder, check=True)
     watch, (verb, *arguments) = Stopwatch(folder), failure.command.split()

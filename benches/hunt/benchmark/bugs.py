@@ -1,6 +1,7 @@
 """The entries of known.toml, which explains their keys."""
 
 import hashlib
+import os
 import subprocess
 import tomllib
 from dataclasses import dataclass, field
@@ -9,6 +10,8 @@ from pathlib import Path
 from benches.hunt.benchmark.signature import Signature
 
 ROOT = Path(__file__).resolve().parents[3]
+# Where benches/hunt/with installs.
+SOFTWARE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "chaos/software"
 # Independent test sets, which run only if --bugs names them.
 ASIDE = ROOT / "benches/hunt/reported/aside.toml"
 LATER = ROOT / "benches/hunt/reported/later.toml"
