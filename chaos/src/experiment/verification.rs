@@ -7,6 +7,7 @@
 //! 4. Runs pass that inject the finding's faults at the [I/O points that the fix has added](PointSearch).
 //! 5. The [new runs](Claim::judge_new_run) of the surrounding campaign pass.
 
+use super::budget::{Cost, WorkBudget};
 use super::excuses::{settle, without_faults};
 use super::lab::{Lab, Purpose};
 use super::measurement::{MAX_INCONCLUSIVE, TrialResult};
@@ -98,6 +99,9 @@ pub trait PointSearch: Send {
 
     /// The number of faults that could not be injected, because no run reached their I/O point again.
     fn missed(&self) -> u64;
+
+    /// The number of faults that have not been proposed yet.
+    fn pending(&self) -> u64;
 }
 
 impl Claim {
@@ -176,6 +180,9 @@ pub struct Verification {
     /// The faults at such points that no run could inject, because it did not reach the point again.
     #[serde(default)]
     pub missed_points: u64,
+    /// The faults at such points that were not tried, because the budget of this stage was spent.
+    #[serde(default)]
+    pub untried_points: u64,
     /// Runs of its workload with new seeds.
     #[serde(default)]
     pub new_runs: Rate,
@@ -309,6 +316,10 @@ impl Verification {
         if self.missed_points > 0 {
             let faults = count(self.missed_points, "fault");
             sentences.push(format!("{faults} could not be injected at a new I/O point."));
+        }
+        if self.untried_points > 0 {
+            let faults = count(self.untried_points, "further fault");
+            sentences.push(format!("The budget ended before {faults} at new I/O points."));
         }
         match self.new_runs {
             Rate { failed: 1.., .. } => {
@@ -515,17 +526,23 @@ impl Verifier<'_> {
     }
 
     async fn new_points(&mut self) {
+        let work = WorkBudget::new(WorkBudget::PER_FINDING);
         while self.is_open()
+            && work.left() > 0
             && let Some(plan) = self.points.as_mut().and_then(|points| points.propose())
         {
             let plan = on_behalf_of(&self.run.plan, "new I/O points", plan);
             let Some(trial) = self.lab.execute(Purpose::NewRun, plan).await else { return };
+            work.charge(Cost::of(&trial.plan, &trial.execution));
             if let Some(has_failed) = self.judge_other(trial, &mut Vec::new()).await {
                 self.result.at_new_points.count(has_failed);
             }
         }
-        if self.is_open() {
-            self.result.missed_points = self.points.as_ref().map_or(0, |points| points.missed());
+        if self.is_open()
+            && let Some(points) = &self.points
+        {
+            (self.result.missed_points, self.result.untried_points) =
+                (points.missed(), points.pending());
         }
     }
 

@@ -98,4 +98,8 @@ impl PointSearch for NewPoints {
     fn missed(&self) -> u64 {
         self.search.state.ledger.count(Status::Missed)
     }
+
+    fn pending(&self) -> u64 {
+        self.search.state.ledger.count(Status::Pending)
+    }
 }
