@@ -6,7 +6,7 @@ use crate::quorum::Quorum;
 use crate::types::Index;
 use chaos_node::{ConfigError, Nanos, NodeConfig, Options, Value, minority};
 
-const KNOWN: [&str; 11] = [
+const KNOWN: [&str; 12] = [
     "members",
     "election_timeout",
     "heartbeat",
@@ -18,6 +18,7 @@ const KNOWN: [&str; 11] = [
     "keep_entries",
     "batch_bytes",
     "vote_file",
+    "second_mutant",
 ];
 
 /// Small limits, so that short runs reach the code behind them, and the features that can be off.
@@ -69,7 +70,7 @@ pub(crate) struct Settings {
     pub(crate) batch_bytes: usize,
     /// The length of the `vote` file at which it is replaced by a new one.
     pub(crate) vote_file: u64,
-    pub(crate) mutant: Option<Mutant>,
+    mutants: [Option<Mutant>; 2],
 }
 
 impl Settings {
@@ -78,6 +79,7 @@ impl Settings {
         options.known(&KNOWN)?;
         let snapshot_every = options.number("snapshot_every", 1, 200)?;
         let nodes = config.nodes.len();
+        let second = options.0.get("second_mutant").map(|name| name.as_text().unwrap_or_default());
         Ok(Settings {
             members: size(options.number("members", 1, nodes as u64)?),
             election_timeout: options.time("election_timeout", Nanos::from_millis(150))?,
@@ -90,7 +92,10 @@ impl Settings {
             keep_entries: options.number("keep_entries", 0, snapshot_every / 4)?,
             batch_bytes: size(options.number("batch_bytes", 1, 1 << 18)?),
             vote_file: options.number("vote_file", 1, 16 << 10)?,
-            mutant: config.mutant.as_deref().map(Mutant::parse).transpose()?,
+            mutants: [
+                config.mutant.as_deref().map(Mutant::parse).transpose()?,
+                second.map(Mutant::parse).transpose()?,
+            ],
         })
     }
 
@@ -110,7 +115,7 @@ impl Settings {
     }
 
     pub(crate) fn has(&self, mutant: Mutant) -> bool {
-        self.mutant == Some(mutant)
+        self.mutants.contains(&Some(mutant))
     }
 }
 
