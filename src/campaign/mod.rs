@@ -119,7 +119,8 @@ impl Campaign {
                 }
                 results.recalled(run);
             }
-            resumed = findings::recall(journal, &self.spec, &mut results);
+            let trials = Trials { world: &*world, targets, stop: &|| interrupt.is_set() };
+            resumed = findings::recall(journal, &self.spec, trials, &mut results);
         }
         match agent {
             None => {

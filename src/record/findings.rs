@@ -7,12 +7,12 @@ use super::end::{CampaignEnd, Recurrence};
 use super::run::{Cause, Control, RunRecord, ShrunkRun};
 use super::start::{Regression, SavedFinding, WorkloadStart};
 use super::totals::{Failures, Suspicion};
+use super::variants;
 use chaos::check::{Property, Status, Verdict};
 use chaos::diagnostic::Diagnostic;
 use chaos::experiment::verification::Verification;
 use chaos::finding::{Failure, Id, Title};
 use chaos::world::WorldKind;
-use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::path::Path;
 
@@ -42,6 +42,8 @@ pub struct Finding<'a> {
     pub others: Vec<&'a RunRecord>,
     /// The properties that the finding's runs violated only as a consequence of it.
     pub consequences: BTreeSet<Property>,
+    /// The same bug under other ids. `runs` and `others` do not include their runs.
+    pub variants: Vec<Finding<'a>>,
     /// Whether some of the finding's runs have a history that fits more than one anomaly.
     has_ambiguous: bool,
     /// Whether the workload also shows another anomaly, so that a history which fits both does not count for this
@@ -185,12 +187,25 @@ impl CampaignEnd {
     pub fn findings(&self) -> Vec<Finding<'_>> {
         let mut all: Vec<_> =
             self.start.workloads.iter().flat_map(|it| self.findings_of(it)).collect();
-        all.sort_by_key(|it| (it.state, !it.id.loses_write(), Reverse(it.runs)));
+        all.sort_by_key(variants::order);
         all
     }
 
-    /// The findings of one workload. The findings that take the fewest faults to reproduce come first.
+    /// The findings of one workload, in the order of [`CampaignEnd::findings`].
     pub fn findings_of<'a>(&'a self, workload: &'a WorkloadStart) -> Vec<Finding<'a>> {
+        variants::merged(self.separate_findings_of(workload))
+    }
+
+    /// The findings of all workloads, with each variant as a finding of its own.
+    pub fn separate_findings(&self) -> Vec<Finding<'_>> {
+        let workloads = self.start.workloads.iter();
+        let mut all = Vec::from_iter(workloads.flat_map(|own| self.separate_findings_of(own)));
+        all.sort_by_key(variants::order);
+        all
+    }
+
+    /// One finding for each id of a workload. The findings that take the fewest faults to reproduce come first.
+    pub fn separate_findings_of<'a>(&'a self, workload: &'a WorkloadStart) -> Vec<Finding<'a>> {
         let mut all: Vec<Finding<'_>> = Vec::new();
         for group in self.groups_of(workload) {
             match all.iter_mut().find(|it| it.includes(&group)) {
@@ -258,6 +273,7 @@ impl CampaignEnd {
             example,
             others: group.iter().filter(|run| !std::ptr::eq(*run, example)).collect(),
             consequences,
+            variants: Vec::new(),
             has_ambiguous: key.id.is_ambiguous(),
             control: self.control(example).filter(|it| Some(it.property) == failure.property()),
             needs_proof: failure.property() == Some(Property::LINEARIZABLE) && has_sibling,
@@ -281,7 +297,7 @@ impl CampaignEnd {
     /// The saved findings whose fixes this campaign has verified. A finding that any run still shows is not fixed, even
     /// if its saved plan passes.
     pub fn fixed(&self) -> Vec<Fixed<'_>> {
-        let (mut all, open) = (Vec::<Fixed<'_>>::new(), self.findings());
+        let (mut all, open) = (Vec::<Fixed<'_>>::new(), self.separate_findings());
         for (tried, now) in self.recurrences() {
             let (workload, saved) = (&*tried.regression.workload, &tried.regression);
             let (Some(finding), Some(verification)) = (&saved.finding, self.verification(saved))

@@ -12,6 +12,7 @@ mod run;
 mod start;
 pub mod stored;
 mod totals;
+mod variants;
 
 pub use chaos::check::Status;
 pub use chaos::experiment::Rate;

@@ -14,7 +14,7 @@ use chaos::experiment::{Rate, Witness};
 use chaos::facts::machine_log::Sighting;
 use chaos::facts::notes::{ServiceKind, TestResult, flaw};
 use chaos::facts::work::Work;
-use chaos::finding::{Failure, Id, Title};
+use chaos::finding::{Failure, Id, Responder, Title};
 use chaos::plan::{Lineage, Machine, Plan, Size};
 use chaos::search::Progress;
 use chaos::shrink::PassLog;
@@ -290,6 +290,12 @@ pub struct ShrunkRun {
     /// The headline of the counterexample's violation, if its symptom differs from the original run's.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub other_symptom: Option<String>,
+    /// Who returned the wrong result in the original run and in the counterexample, if their roles differ.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub responders: Option<[Responder; 2]>,
+    /// The symptoms that follow from the failure in the counterexample.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub leads_to: BTreeSet<String>,
     /// Sentences that say which behaviour of the simulated machine triggers the failure, such as a certain preemption.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub cause: Vec<String>,
@@ -321,6 +327,11 @@ pub struct ShrunkRun {
 }
 
 impl ShrunkRun {
+    /// Identifies the failure that this counterexample shows.
+    pub fn key(&self) -> (&str, u64, &ViolationKind, Option<&Id>) {
+        (&self.workload, self.seed, &self.kind, self.suspected.as_ref())
+    }
+
     /// Whether the original run was on real processes, and the counterexample comes from the simulator or from `--exact`.
     pub fn is_from_elsewhere(&self) -> bool {
         self.simulated || (self.exact.is_some() && self.replays.is_some())

@@ -237,6 +237,9 @@ struct FindingReport {
     remarks: Vec<String>,
     /// Null if it has no folder. `chaos logs RUN --format json` prints it for each violation of a saved run.
     evidence: Option<EvidenceReport>,
+    /// Probably the same bug, noticed in other ways. Accepting `id` does not accept them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    variants: Vec<FindingReport>,
 }
 
 /// A finding that no longer occurs.
@@ -441,6 +444,7 @@ fn finding(finding: &Finding<'_>, end: &CampaignEnd) -> FindingReport {
         verify: finding.verify(),
         remarks: remarks(finding),
         evidence: evidence(finding, end),
+        variants: finding.variants.iter().map(|variant| self::finding(variant, end)).collect(),
         steps: finding.counterexample().map_or_default(|shrunk| shrunk.steps.clone()),
     }
 }

@@ -79,8 +79,7 @@ fn cases(end: &CampaignEnd, workload: &WorkloadStart) -> Vec<TestCase> {
     let expectations = end.expectations();
     let expected = expectations.iter().find(|(own, _)| own.name == workload.name);
     let mut cases = Vec::new();
-    let mut findings = end.findings_of(workload);
-    findings.sort_by_key(|it| std::cmp::Reverse(it.runs));
+    let findings = end.findings_of(workload);
     let part = end.runs.part(&workload.name);
     for (property, verdicts) in part.iter().flat_map(|part| &part.properties) {
         match expected.map(|(_, expected)| *expected) {
@@ -180,7 +179,10 @@ fn judged(
             matches!(it.example.verdict(property), Some(Verdict::Invalid(_)))
                 && it.example.failures.is_empty()
         };
-        let cause = new().find(|it| it.consequences.contains(&property) || is_violated(it));
+        let has_property = |member: &Finding<'_>| {
+            member.consequences.contains(&property) || member.failure.property() == Some(property)
+        };
+        let cause = new().find(|it| it.with_variants().any(has_property) || is_violated(it));
         let status = cause.map_or_else(|| undecided(property, verdicts), consequence);
         cases.push(TestCase::new(property.to_string(), status));
     }
@@ -222,6 +224,9 @@ fn failure(property: Property, finding: &Finding<'_>, end: &CampaignEnd) -> Test
         words::title(finding),
         finding.id
     );
+    for variant in &finding.variants {
+        words += &format!("variant: {}\n", variant.id);
+    }
     if let Some(folder) = finding.folder() {
         let page = end.start.out.join(folder).join(super::folder::PAGE);
         words += &format!("report: {}\n", text::one_line(&page.to_string_lossy()));

@@ -23,6 +23,8 @@ fn shrunk() -> ShrunkRun {
     };
     ShrunkRun {
         other_symptom: None,
+        responders: None,
+        leads_to: [].into(),
         suspected: None,
         rate: None,
         rejected_rate: None,
@@ -114,7 +116,8 @@ impl CampaignEnd {
         mutant: Option<&str>,
         commit: Option<&str>,
     ) -> Vec<Regression> {
-        let all = self.findings().into_iter().filter_map(|it| it.regression(world, mutant));
+        let all =
+            self.separate_findings().into_iter().filter_map(|it| it.regression(world, mutant));
         all.map(|it| Regression { commit: commit.map(str::to_owned), ..it }).collect()
     }
 }

@@ -7,6 +7,7 @@ use crate::record::{
 use chaos::check::control::Cause;
 use chaos::diagnostic::Severity;
 pub(crate) use chaos::explanation::words::{at, count, fault, grouped, note, role, span, status};
+use chaos::finding::Responder;
 use chaos::shrink::have_same_words;
 use chaos::text;
 use chaos::vocabulary::Vocabulary;
@@ -112,6 +113,8 @@ pub(super) fn consequences(finding: &Finding<'_>) -> Option<String> {
     (!names.is_empty()).then(|| format!("later violations in such runs: {}", names.join(", ")))
 }
 
+pub(super) const VARIANTS: &str = "probably the same bug; `accept` needs each id";
+
 /// What a verification has found to be different.
 pub(super) fn changes(start: &VerificationStart) -> String {
     match &start.changes[..] {
@@ -179,6 +182,16 @@ pub(super) fn drift(finding: &Finding<'_>) -> Option<String> {
     // A finding has only the name of its test, which may fail in several ways.
     if shrunk.is_test && !have_same_words(finding.summary(), original) {
         return Some(format!("before shrinking, {}", text::one_line(original)));
+    }
+    if let Some(responders) = shrunk.responders {
+        let [before, now] = responders.map(|responder| match responder {
+            Responder::Leader => "the newest leader",
+            Responder::DeposedLeader => "a deposed leader",
+        });
+        return Some(format!(
+            "the wrong result came from {before} in the run, but from {now} in the counterexample. \
+             These may be two bugs, so repeat the campaign after your fix"
+        ));
     }
     let symptom = text::one_line(shrunk.other_symptom.as_ref()?).to_lowercase();
     Some(format!(

@@ -263,6 +263,18 @@ fn half_a_fix_fails_a_verification_and_a_whole_one_states_its_limits() {
     assert!(fixed.last_line().starts_with("✓ 17 executions passed"), "{fixed}");
 }
 
+#[test(slow, needs(Kernel, Python))]
+fn a_slow_recovery_is_not_blamed_although_trials_wait_only_briefly() {
+    let (home, campaign) = (store("hangs", ""), "run w.yaml --exact --seed 1 --format json");
+    let found = home.uncached(campaign, &[]).code(1);
+    assert_eq!(ids(&found, "new"), ["recovery/did-not-serve@restart"]);
+    let command = found.json()["findings"][0]["verify"].as_str().unwrap().replacen("chaos ", "", 1);
+    home.write("edit", "dawdles");
+    let fixed = home.uncached(&format!("{command} -n 1"), &[]).code(0);
+    assert!(fixed.words().contains("schedules before, 0 of 24 now"), "{fixed}");
+    home.uncached(campaign, &[]).code(0);
+}
+
 #[test(slow, needs(Python))]
 fn a_livelock_that_happens_once_is_violated_and_saved() {
     let home = store("stuck", "recovery: 1s\ntimeouts: { attempt: 1s, operation: 5s }");

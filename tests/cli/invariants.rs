@@ -81,14 +81,25 @@ fn a_violation_of_a_check_is_shrunk_and_a_broken_check_is_unknown() {
 
 /// The case needs a hundred operations, and trying to remove each of them uses up the budget.
 #[test(slow)]
-fn a_campaign_does_not_call_an_unfinished_shrink_minimal() {
+fn an_unfinished_counterexample_is_not_called_minimal_and_resuming_shrinks_it_further() {
     let keys =
         "target: raft\nnodes: 3\nrate: 200/s\nduration: 1s\nfaults: []\nchecks: [invariants]";
     let home = Home::with(&format!(
-        "{keys}\ninvariants: [{{ name: short, check: test $(wc -l) -lt 200 || ! echo long }}]"
+        "{keys}\ninvariants: [{{ name: short, check: test -e fixed || test $(wc -l) -lt 200 || ! echo long }}]"
     ));
     let ended = home.chaos(&["run", "w.yaml", "--sim", "--seed", "1", "-j", "1"]).code(1);
     assert!(!ended.out.contains("minimal") && ended.out.contains("chaos shrink "), "{ended}");
+    let resume = format!("run --resume {}", home.campaign("reports").display());
+    let resumed = || {
+        let ended = home.uncached(&resume, &[]).code(1);
+        let (finding, _) = ended.out.split_once("\nreport ").unwrap();
+        assert!(finding.contains("--verify") && finding.matches('✗').count() == 1, "{ended}");
+        (ended.err.contains("shrinking seed 1"), finding.to_owned())
+    };
+    let (has_shrunk, finding) = resumed();
+    assert!(has_shrunk);
+    home.write("fixed", "");
+    assert_eq!(resumed(), (false, finding));
 }
 
 #[test(needs(Namespaces, Python))]

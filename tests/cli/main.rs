@@ -83,6 +83,7 @@ mod ties;
 mod time;
 mod traffic;
 mod transactions;
+mod variants;
 mod verdicts;
 mod verification;
 mod workflows;

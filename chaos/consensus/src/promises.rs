@@ -2,7 +2,7 @@
 
 use crate::evidence::{At, restarts, was_wiped};
 use chaos_node::{NodeId, Promise, Stance};
-use chaos_property::{Definition, Execution, Run, Traced, Verdict};
+use chaos_property::{Definition, Execution, OutageKind, Run, Traced, Verdict};
 use rustc_hash::FxHashMap;
 
 pub static PROPERTY: Definition = Definition {
@@ -14,6 +14,11 @@ pub static PROPERTY: Definition = Definition {
     timed: false,
     check,
 };
+
+/// The flaws of a promise that a running node breaks: if the node reported both statements, and if a message implies one.
+pub const BROKEN: [&str; 2] = ["broken", "message-contradicted"];
+/// The same flaws if the node restarted between the statements.
+pub const FORGOTTEN: [&str; 2] = ["forgotten", "message-forgotten"];
 
 /// A promise, with the note that has it.
 #[derive(Clone, Copy)]
@@ -81,13 +86,15 @@ fn first_broken(execution: &Execution) -> Result<Option<[Statement<'_>; 2]>, Str
 fn broken(run: &Run<'_>, before: Statement<'_>, now: Statement<'_>) -> Verdict {
     let mut facts = restarts(run, before.traced, now.traced);
     let is_implied = |it: Statement<'_>| it.stance == Stance::Implied;
-    let flaw = match (facts.is_empty(), is_implied(before) || is_implied(now)) {
-        (true, false) => "broken",
-        (false, false) => "forgotten",
-        (true, true) => "message-contradicted",
-        (false, true) => "message-forgotten",
-    };
-    let when = if facts.is_empty() { "" } else { ", after a restart" };
+    // What a node reports at the instant of its start has survived that restart.
+    let has_restarted = run.timeline.outages.iter().any(|outage| {
+        let Some(start) = outage.to else { return false };
+        (outage.node, outage.kind) == (now.traced.node, OutageKind::Killed)
+            && (before.traced.time <= outage.from || before.traced.time < start)
+            && start <= now.traced.time
+    });
+    let (flaws, when) = if has_restarted { (FORGOTTEN, ", after a restart") } else { (BROKEN, "") };
+    let flaw = flaws[usize::from(is_implied(before) || is_implied(now))];
     let verb = |it, own| if is_implied(it) { "sent a message that promises" } else { own };
     let (promised, reported) = (verb(before, "promised"), verb(now, "reported"));
     let summary = format!(
@@ -139,6 +146,19 @@ mod tests {
         assert_eq!(invalid(judged(&[(1, "v = a"), (1, "v = nothing")], "kill")).flaw, "forgotten");
         is_valid(&judged(&[(1, "v = a"), (1, "v = nothing")], "wipe"));
         is_unknown(&judged(&[], "kill"), "no node reported a promise");
+    }
+
+    #[test]
+    fn a_promise_that_a_node_repeats_as_it_starts_has_survived_the_restart() {
+        let mut trace = Trace::new();
+        for text in ["v = a", "v = a", "v = b"] {
+            trace.reports(1, Given.note(text.to_owned()));
+        }
+        let [first, second] = [0, 1].map(|index| trace.done()[index].time.as_millis());
+        let faults = vec![fault("kill", (first, second), &[1], &[])];
+        let violation = invalid(judge(&PROPERTY, &Execution { faults, ..trace.execution(1) }));
+        assert_eq!(violation.flaw, "broken");
+        assert!(!violation.summary.contains("restart"), "{}", violation.summary);
     }
 
     #[test]

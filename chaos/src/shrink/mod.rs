@@ -23,6 +23,7 @@ mod trials;
 pub use crate::interrupt::Interrupt;
 pub use deadline::Deadline;
 pub use goal::Goal;
+pub use passes::is_short;
 pub use replays::{another_seed, measure};
 pub use shrinker::PassLog;
 pub use trials::{Found, Trials};

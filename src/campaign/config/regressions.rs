@@ -207,7 +207,7 @@ impl Sink for RegressionSink {
     fn event(&mut self, event: &CampaignEvent) -> io::Result<()> {
         let CampaignEvent::Ended(end) = event else { return Ok(()) };
         let mut found: BTreeMap<&Path, Vec<Regression>> = BTreeMap::new();
-        for finding in end.findings() {
+        for finding in end.separate_findings() {
             let Some(mut regression) = finding.regression(self.world, self.mutant.as_deref())
             else {
                 continue;

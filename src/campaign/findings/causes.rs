@@ -56,8 +56,12 @@ impl Examiner<'_> {
             for _ in 0..MAX_FINDINGS {
                 let is_open =
                     |finding: &&Finding<'_>| finding.is_provisional && finding.cause.is_none();
-                let next =
-                    results.so_far().findings_of(workload).iter().find(is_open).map(Subject::of);
+                let next = results
+                    .so_far()
+                    .separate_findings_of(workload)
+                    .iter()
+                    .find(is_open)
+                    .map(Subject::of);
                 let (Some(mut subject), false) = (next, self.interrupt.is_set()) else { break };
                 if let Some(run) = self.case(&subject.run) {
                     self.find_cause(&mut subject, run, results);
@@ -137,7 +141,7 @@ impl Examiner<'_> {
 
     /// Measures how often each new finding reproduces, unless that is known. Verifying a fix needs that rate.
     pub fn measure_findings(&self, results: &mut Results) {
-        let mut findings = results.so_far().findings();
+        let mut findings = results.so_far().separate_findings();
         findings.retain(|finding| {
             finding.state == State::New && finding.cause.is_none_or(|cause| cause.rate.is_none())
         });
@@ -164,7 +168,7 @@ fn next_guess(results: &Results, workload: &WorkloadStart) -> Option<(Subject, N
 
 /// Whether shrinking has shown that each violation of a property needs faults. A run without faults is then needless.
 fn needs_faults(results: &Results, workload: &str, property: Property) -> bool {
-    let mut findings = results.so_far().findings();
+    let mut findings = results.so_far().separate_findings();
     findings.retain(|finding| {
         finding.workload.name == workload && finding.failure.property() == Some(property)
     });

@@ -4,11 +4,15 @@ use crate::campaign::config::replay_command::ReplayCommand;
 use crate::campaign::config::spec::Spec;
 use crate::campaign::store::folders;
 use crate::campaign::store::results::Results;
-use crate::record::{Cause, Remark};
+use crate::record::{Cause, Remark, ShrunkRun};
 use crate::report::Journal;
+use crate::report::folder::read_plan;
 use chaos::diagnostic::{Diagnostic, Step};
+use chaos::plan::Plan;
+use chaos::shrink::{Goal, Trials, is_short, reproduce};
+use chaos::world::WorldKind;
 
-/// A finding whose shrinking or measurement was interrupted.
+/// A finding whose shrinking or measurement was interrupted, or had used up its budget.
 pub struct Interrupted {
     /// The faults that the finding needs, with the smallest failing plan that was found before the interruption.
     pub cause: Cause,
@@ -17,7 +21,12 @@ pub struct Interrupted {
 }
 
 /// Restores the finished analyses and counterexamples from `runs.jsonl`. Returns the findings that are unfinished.
-pub fn recall(journal: Journal, spec: &Spec, results: &mut Results) -> Vec<Interrupted> {
+pub fn recall(
+    journal: Journal,
+    spec: &Spec,
+    trials: Trials<'_>,
+    results: &mut Results,
+) -> Vec<Interrupted> {
     let Journal { shrunk, causes, controls, remarks, ended, .. } = journal;
     let is_unfinished = |workload: &str, run: u64, of: Step| {
         remarks.iter().any(|remark| {
@@ -33,11 +42,16 @@ pub fn recall(journal: Journal, spec: &Spec, results: &mut Results) -> Vec<Inter
         let folder = spec.start.out.join(folder);
         let own = run.suspected.as_ref().map(|id| (&*run.workload, run.seed, id));
         let is_own = |cause: &&Cause| Some(cause.key()) == own;
-        let Some(cause) = causes.iter().find(is_own).filter(|_| folder.join("plan.json").is_file())
+        let (Some(cause), Ok(plan)) =
+            (causes.iter().find(is_own), read_plan(&folder.join("plan.json")))
         else {
             continue;
         };
         let needs_shrinking = is_unfinished(&run.workload, run.seed, Step::Shrinking);
+        if ended && can_shrink_further(&run, &plan, trials) {
+            let cause = Cause { plan: Some(Box::new(plan)), ..cause.clone() };
+            interrupted.push(Interrupted { cause, needs_shrinking: true, is_minimal: false });
+        }
         if ended || (!needs_shrinking && run.rate.is_some()) {
             run.replay = ReplayCommand::of_folder(&folder, &spec.options.world).to_string();
             finished.push(cause.key());
@@ -71,4 +85,16 @@ pub fn recall(journal: Journal, spec: &Spec, results: &mut Results) -> Vec<Inter
         }
     }
     interrupted
+}
+
+/// Whether another budget may shrink a counterexample. One that no longer fails is kept, because the program has been fixed since.
+fn can_shrink_further(run: &ShrunkRun, plan: &Plan, trials: Trials<'_>) -> bool {
+    let is_enough = match trials.world.kind() {
+        WorldKind::Sim => false,
+        WorldKind::Exact => !run.is_test && is_short(plan),
+        WorldKind::Processes => true,
+    };
+    run.unfinished
+        && !is_enough
+        && reproduce(plan, &Goal::new(run.kind.clone(), None), trials).execution.is_some()
 }

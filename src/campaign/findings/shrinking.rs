@@ -13,10 +13,11 @@ use crate::report::folder::{SHRUNK, link_shrunk};
 use crate::report::stored::reproducer::Reproducer;
 use chaos::check::{check, foremost};
 use chaos::diagnostic::Step;
+use chaos::experiment::WorkBudget;
 use chaos::explanation::counterexample_size;
 use chaos::explanation::machine::{explanation, narrowed_dimensions};
 use chaos::facts::Recorded;
-use chaos::finding::Case;
+use chaos::finding::{Case, Responder};
 use chaos::plan::{Plan, Size};
 use chaos::shrink::{self, Deadline, Shrunk, Trials};
 use chaos::workload::steps_of;
@@ -37,12 +38,19 @@ impl Examiner<'_> {
             State::New => finding.id.to_string(),
             _ => finding.id.property().to_owned(),
         };
+        self.shrink_further(results);
         let mut done = BTreeSet::new();
         for _ in 0..MAX_FINDINGS {
             let mut findings = results.so_far().findings();
             findings.retain(|finding| !matches!(finding.state, State::Accepted(_)));
-            done.extend(findings.iter().filter(|finding| finding.shrunk.is_some()).map(key));
-            let next = findings.iter().find(|finding| done.insert(key(finding)));
+            let mut candidates = Vec::from_iter(&findings);
+            // A variant that needs other faults is the likeliest to be a second bug, so it gets a counterexample too.
+            for main in &findings {
+                let differs = |variant: &&Finding<'_>| !main.id.needs_no_more_than(&variant.id);
+                candidates.extend(main.variants.iter().filter(differs));
+            }
+            done.extend(candidates.iter().filter(|own| own.shrunk.is_some()).map(|own| key(own)));
+            let next = candidates.into_iter().find(|finding| done.insert(key(finding)));
             match next.map(Subject::of) {
                 // After Ctrl-C, a finding that is already shrunk is still saved.
                 Some(subject) if !self.interrupt.is_set() || subject.cause.is_shrunk => {
@@ -51,6 +59,22 @@ impl Examiner<'_> {
                 _ => return,
             }
         }
+    }
+
+    /// Gives a new budget to each counterexample that a resumed campaign had left unfinished.
+    fn shrink_further(&self, results: &mut Results) {
+        let mut findings = results.so_far().separate_findings();
+        findings.retain(|finding| finding.shrunk.is_some());
+        for mut subject in Vec::from_iter(findings.iter().map(Subject::of)) {
+            if self.interrupted(&subject).is_some() && !self.interrupt.is_set() {
+                (subject.work, subject.cause.is_shrunk) = (WorkBudget::of_finding(0), false);
+                self.shrink(subject, results);
+            }
+        }
+    }
+
+    fn interrupted(&self, subject: &Subject) -> Option<&Interrupted> {
+        self.resumed.iter().find(|earlier| earlier.cause.key() == subject.cause.key())
     }
 
     fn deadline(&self, subject: &Subject) -> Deadline {
@@ -64,10 +88,8 @@ impl Examiner<'_> {
         start: (&Plan, Option<Recorded>),
         results: &mut Results,
     ) -> Shrunk {
-        let earlier =
-            self.resumed.iter().find(|earlier| earlier.cause.key() == subject.cause.key());
         let mut start = start;
-        if let Some(Interrupted { cause, needs_shrinking, is_minimal }) = earlier
+        if let Some(Interrupted { cause, needs_shrinking, is_minimal }) = self.interrupted(subject)
             && let Some(plan) = cause.plan.as_deref()
         {
             (subject.cause.id, subject.cause.title) = (cause.id.clone(), cause.title.clone());
@@ -234,6 +256,8 @@ impl Examiner<'_> {
             steps: steps_of(&found.plan),
             summary: String::new(),
             other_symptom: None,
+            responders: None,
+            leads_to: BTreeSet::new(),
             cause: Vec::new(),
             is_test: plan.target.is_test(),
             unshrunk: is_same && !plan.target.is_test() && subject.cause.plan.is_none(),
@@ -251,10 +275,23 @@ impl Examiner<'_> {
         let case = Case::check(found.plan, execution, &accepted, &Budget::default());
         shrunk.size = counterexample_size(&case.plan, &case.execution, &case.outcomes);
         let mut title = None;
-        if let Some((_, failure)) = self.goal(subject).find(&case) {
+        if let Some((shown, failure)) = self.goal(subject).find(&case) {
+            let symptoms = case.consequences(failure).map(|later| later.id.symptom().to_owned());
+            shrunk.leads_to = symptoms.collect();
+            if let Some(now) = Responder::of(&case, shown)
+                && let Some(run) = self.case(&subject.run)
+                && let Some(before) = Responder::of(&run, &subject.signature)
+                && before != now
+            {
+                shrunk.responders = Some([before, now]);
+            }
             shrunk.summary.clone_from(&failure.summary);
+            // If the failure has become the consequence of another one, the counterexample is about that one.
+            let mut causes = case.failures.iter();
+            let cause = causes.find(|cause| Some(cause.id.symptom()) == failure.follows.as_deref());
+            let first = cause.unwrap_or(failure);
             shrunk.other_symptom =
-                (!subject.signature.matches(failure)).then(|| failure.title.headline.clone());
+                (!subject.signature.matches(first)).then(|| first.title.headline.clone());
             subject.learn(failure, &accepted);
             // The counterexample's report shows only its main violation, so it gets the finding's title only if
             // that violation is the finding's.

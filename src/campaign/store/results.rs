@@ -115,7 +115,9 @@ impl Results {
         self.end.tester_cpu += took.tester_cpu;
     }
 
+    /// Records a counterexample, and replaces any earlier one of the same failure.
     pub fn shrunk(&mut self, run: ShrunkRun, unsaved: Option<io::Error>) {
+        self.end.shrunk.retain(|known| known.key() != run.key());
         self.end.shrunk.push(run);
         unsaved.into_iter().for_each(|error| self.unsaved(error));
     }

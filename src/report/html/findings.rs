@@ -49,7 +49,7 @@ pub(super) fn expected(end: &CampaignEnd) -> Html {
 }
 
 fn entry(finding: &Finding<'_>, end: &CampaignEnd) -> Html {
-    let (is_new, title) = (finding.state == State::New, with_code(&words::title(finding)));
+    let is_new = finding.state == State::New;
     let runs = || [&finding.example].into_iter().chain(&finding.others).take(RUNS);
     html! {
         li.settled[!is_new] {
@@ -59,21 +59,42 @@ fn entry(finding: &Finding<'_>, end: &CampaignEnd) -> Html {
                 @if several(end) { " of " (text::one_line(&finding.workload.name)) }
             }
             p.sentence {
-                @match finding.folder() {
-                    Some(folder) => a href=(href(&folder.join(PAGE))) { (title) },
-                    None => (title),
-                }
+                (title(finding))
             }
             @if let State::Accepted(reason) = finding.state {
                 p { "Reason: " (text::one_line(reason)) }
             } @else {
                 (details(finding))
                 @if finding.is_provisional { p.caveat { "Its id is " (words::PROVISIONAL) "." } }
+                (variants(finding, end))
             }
             p.seeds {
                 "Runs: "
                 @for run in runs() { (linked(run, &name(run, end))) " " }
                 @if let more @ 1.. = finding.runs - runs().count() as u64 { "and " (words::grouped(more)) " more" }
+            }
+        }
+    }
+}
+
+fn title(finding: &Finding<'_>) -> Html {
+    let title = with_code(&words::title(finding));
+    html! {
+        @match finding.folder() {
+            Some(folder) => a href=(href(&folder.join(PAGE))) { (title) },
+            None => (title),
+        }
+    }
+}
+
+fn variants(finding: &Finding<'_>, end: &CampaignEnd) -> Html {
+    html! {
+        @if !finding.variants.is_empty() {
+            p { "These variants are " (with_code(words::VARIANTS)) "." }
+            ul {
+                @for variant in &finding.variants {
+                    li { (title(variant)) " · " code { (variant.id) } " · " (words::share(variant, end)) }
+                }
             }
         }
     }

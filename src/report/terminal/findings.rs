@@ -48,6 +48,14 @@ pub(super) fn findings(out: &mut String, end: &CampaignEnd, paint: Paint) {
             if let Some(id) = finding.ambiguous_id() {
                 field(out, "", &format!("{id} for its runs that prove less; `accept` needs both"));
             }
+            for variant in &finding.variants {
+                let runs = words::count(variant.runs, "run");
+                field(out, "variant", &format!("{} in {runs}", variant.id));
+                field(out, "", variant.replay());
+            }
+            if !finding.variants.is_empty() {
+                field(out, "", &format!("variants are {}", words::VARIANTS));
+            }
         }
     }
     if entries.len() > SHOWN {

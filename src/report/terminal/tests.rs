@@ -1,6 +1,7 @@
 use super::{Face, Plain, Progress, Terminal};
 use crate::record::{CampaignEvent, CampaignKind, Sink, Tried};
 use crate::report::sample;
+use chaos::finding::Responder;
 use chaos::text::Paint;
 use chaos::world::WorldKind;
 use std::io::{self, Write};
@@ -47,6 +48,15 @@ fn failures_come_first_with_their_commands() {
     let (progress, out) = tell(&events);
     assert!(progress.contains("0/8 done"), "{progress}");
     insta::assert_snapshot!("summary", out);
+}
+
+#[test]
+fn a_finding_says_if_another_leader_responds_in_its_counterexample() {
+    let mut end = sample::campaign();
+    end.shrunk[0].responders = Some([Responder::Leader, Responder::DeposedLeader]);
+    let out = tell(&[CampaignEvent::Ended(Box::new(end))]).1;
+    let words = Vec::from_iter(out.split_whitespace()).join(" ");
+    assert!(words.contains("the newest leader in the run, but from a deposed leader in"), "{out}");
 }
 
 #[test]

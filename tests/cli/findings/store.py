@@ -19,6 +19,9 @@ if is_stuck:
         pass
     if child == 0:
         os._exit(0)
+# After a restart, the first never serves again, and the second only after a minute.
+if edit in ("hangs", "dawdles") and data:
+    time.sleep(60 if edit == "dawdles" else 10**6)
 
 
 written = {}

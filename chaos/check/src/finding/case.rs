@@ -81,6 +81,12 @@ impl Case {
         self.failures.iter().find(|failure| signature.matches(failure))
     }
 
+    /// The failures that follow from `cause`.
+    pub fn consequences(&self, cause: &Failure) -> impl Iterator<Item = &Failure> {
+        let symptom = Some(cause.id.symptom());
+        self.failures.iter().filter(move |failure| failure.follows.as_deref() == symptom)
+    }
+
     /// The failures that the workload does not accept, and that are not consequences of an earlier failure.
     pub fn open(&self) -> impl Iterator<Item = &Failure> {
         self.failures.iter().filter(|failure| !failure.is_accepted && failure.follows.is_none())

@@ -6,6 +6,7 @@ use super::needs::{Class, Need, Needs, strongest};
 use crate::check::Property;
 use crate::check::anomaly::{self, UNCLASSIFIED};
 use crate::properties::flaws;
+use chaos_consensus::promises;
 use chaos_node::fnv1a;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -61,10 +62,24 @@ impl Id {
         self.is_ambiguous() && other.anomaly().is_some_and(|it| anomaly::NAMES.contains(&it))
     }
 
-    /// Whether both ids are a read that lacks a write. One bug may show as a stale read or as a lost write, depending on the last read.
+    /// Whether both ids are the same violation of a promise, which the node reported in one case, and its messages showed in the other.
+    pub fn differs_only_in_evidence(&self, other: &Id) -> bool {
+        let is_same = |flaws: &[&str; 2]| {
+            [self, other].iter().all(|id| {
+                let parts = id.symptom.split_once('/');
+                parts.is_some_and(|(property, flaw)| {
+                    property == Property::PROMISES.name() && flaws.contains(&flaw)
+                })
+            })
+        };
+        self.symptom != other.symptom && [promises::BROKEN, promises::FORGOTTEN].iter().any(is_same)
+    }
+
+    /// Whether one bug may have either id, depending on the schedule. For example, the last read decides whether a read that lacks
+    /// a write is a stale read or a lost write.
     pub(super) fn is_sibling_of(&self, other: &Id) -> bool {
         let lacks_write = |id: &Id| id.anomaly().is_some_and(anomaly::lacks_write);
-        lacks_write(self) && lacks_write(other)
+        (lacks_write(self) && lacks_write(other)) || self.differs_only_in_evidence(other)
     }
 
     pub(super) fn siblings(&self) -> impl Iterator<Item = Id> {
@@ -89,6 +104,20 @@ impl Id {
     /// Whether the fault classes in this id are a subset of those in `other`.
     pub fn needs_no_more_than(&self, other: &Id) -> bool {
         self.needs.is_subset(&other.needs)
+    }
+
+    /// Whether the faults that `other` needs can also trigger this finding. A restart takes its node off the network, so it can stand in
+    /// for a network fault. That does not explain a lost write, because a restart also loses the node's memory.
+    pub fn is_triggered_with(&self, other: &Id) -> bool {
+        let has_restart = |network: &Need| {
+            other.needs.iter().any(|need| {
+                need.class == Class::Restart
+                    && (network.service.is_none() || network.service == need.service)
+            })
+        };
+        let mut missing = self.needs.difference(&other.needs);
+        missing
+            .all(|need| need.class == Class::Network && has_restart(need) && !other.loses_write())
     }
 
     /// Whether a failure with the id `suspected` may be this finding: same symptom, and at least this id's faults.

@@ -7,6 +7,7 @@
 mod case;
 mod id;
 pub mod needs;
+mod responder;
 mod signature;
 mod stored;
 #[cfg(test)]
@@ -17,6 +18,7 @@ mod violations;
 pub use case::Case;
 pub use id::Id;
 pub use needs::avoid;
+pub use responder::Responder;
 pub use signature::Signature;
 pub use title::Title;
 

@@ -1,7 +1,7 @@
 use super::needs::{Classifier, unexplained};
 use super::*;
 use crate::check::check;
-use crate::testing::{fault, history, plan};
+use crate::testing::{Trace, fault, history, plan};
 use chaos_checker::Budget;
 use chaos_node::{Nanos, Rng};
 use chaos_plan::faults::NodeSpec;
@@ -24,6 +24,23 @@ fn only_anomalies_that_lack_a_write_are_siblings() {
     let others = ["linearizable/lost-write", "linearizable/duplicate", "recovery/lost-write"];
     let stale = id("linearizable/stale-read@restart:db");
     assert_eq!(others.map(|it| id(it).is_sibling_of(&stale)), [true, false, false]);
+}
+
+#[test]
+fn a_stale_read_comes_from_the_newest_leader_or_from_a_deposed_one() {
+    for (operations, node, expected) in [
+        ("put=a put=b get=a get=b", "n2", Some(Responder::Leader)),
+        ("put=a put=b get=a get=b", "n1", Some(Responder::DeposedLeader)),
+        ("put=a put=b get=a get=b", "n3", None),
+        ("put=a put=b get=a", "n1", None),
+    ] {
+        let (plan, mut execution) = history("kv", operations);
+        execution.trace = Trace::new().leads(1, 1).leads(2, 2).follows(3, 2).done().to_vec();
+        execution.phases.end = Nanos::from_secs(9);
+        execution.history[5].node = Some(node.to_owned());
+        let case = case(plan, execution, &[]);
+        assert_eq!(Responder::of(&case, &case.failures[0].signature()), expected, "{node}");
+    }
 }
 
 #[test]

@@ -42,7 +42,7 @@ impl fmt::Display for Title {
 }
 
 /// Headlines by the name of a flaw. A flaw that is not listed uses its own name, with spaces for hyphens.
-const HEADLINES: [(&str, &str); 21] = [
+const HEADLINES: [(&str, &str); 22] = [
     ("never-confirmed", "Acknowledged work is never done"),
     ("confirmed-then-undone", "Confirmed work is lost"),
     ("id-reused", "An id is issued twice"),
@@ -56,6 +56,7 @@ const HEADLINES: [(&str, &str); 21] = [
     ("delivered-twice", "Duplicate delivery"),
     ("message-forgotten", "A node forgets what it has promised"),
     ("lost-in-restart", "Log entries are lost"),
+    ("deleted", "Log entries are deleted"),
     ("overtaken", "Reordered delivery"),
     ("missing-write", "A node lacks an acknowledged write"),
     ("lost-value", "An unacknowledged value is read, and then lost"),

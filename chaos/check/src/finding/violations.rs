@@ -2,7 +2,7 @@
 //! flaw, crash, anomaly, failed test, assertion, invariant and unhealthy service.
 
 use super::needs::service;
-use super::{Id, Title, title};
+use super::{Id, Title, stored, title};
 use crate::check::PropertyExt;
 use crate::check::anomaly::{self, Anomaly};
 use crate::check::{Outcome, Property, Verdict, Violation, check, each_flaw, has_several_flaws};
@@ -62,7 +62,7 @@ impl Symptom {
             violation.property == Property::RECOVERY && OUTAGES.contains(&&*violation.flaw);
         let (id, wider) = match is_outage {
             true => (Id::new(Property::RECOVERY, &["did-not-serve"]), Some(id)),
-            false => (id, None),
+            false => (id, stored::former_id(&violation)),
         };
         Symptom {
             place: violation.time.unwrap_or(Nanos::MAX),

@@ -132,7 +132,8 @@ fn run_once(shrinker: &mut Shrinker<'_>, passes: &[Pass]) -> bool {
         != before
 }
 
-fn is_short(plan: &Plan) -> bool {
+/// Whether an exact campaign stops shrinking at this plan, because a smaller one would fail in fewer schedules.
+pub fn is_short(plan: &Plan) -> bool {
     match plan.kind() {
         PlanKind::Derived => true,
         PlanKind::Timetable => Size::of(plan).is_readable(),
