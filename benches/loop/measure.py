@@ -63,7 +63,7 @@ def published(name: str, fault: str) -> Failure:
     bug = next(bugs[name] for bugs in map(load, REPORTED) if name in bugs)
     assert bug.fixed and bug.fixed.software
     software = bug.software, bug.fixed.software
-    before, after = (f"rm -rf software; cp -a {shlex.quote(str(SOFTWARE / release))} software" for release in software)
+    before, after = (f"rm -rf .software; cp -a {shlex.quote(str(SOFTWARE / release))} .software" for release in software)
     workload = generic_workload(bug).replace("default_faults: thorough", f"faults: [{fault}]")
     return Failure(name, "benches/hunt", f"run w.yaml --exact {FLAGS}", after, before, workload, software)
 
@@ -107,7 +107,7 @@ class Stopwatch:
 
     def run(self, command: list[str]) -> tuple[int, str]:
         began, before, output, done = time.monotonic(), sum(os.times()[2:4]), "", Event()
-        environment = os.environ | {"PATH": f"{self.folder / 'software/bin'}:{os.environ['PATH']}"}
+        environment = os.environ | {"PATH": f"{self.folder / '.software/bin'}:{os.environ['PATH']}"}
         with subprocess.Popen(command, cwd=self.folder, env=environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as process:
             Thread(target=self.sample_memory, args=(process.pid, done), daemon=True).start()
             assert process.stdout
