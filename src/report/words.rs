@@ -166,8 +166,8 @@ pub(crate) fn shrunk(shrunk: &ShrunkRun) -> String {
         }
         Some(Rate { failed: 0, of: 0 }) => "there was no time to repeat it".to_owned(),
         Some(Rate { failed: 0, of }) => format!(
-            "it did not reproduce in {}, so it depends on rare timing: exact runs repeat each failure, \
-             see `chaos run --exact`",
+            "it did not reproduce in {}, so either the program has changed, or the failure depends on rare timing, \
+             which `chaos run --exact` reproduces",
             replays(of),
         ),
         Some(Rate { failed, of }) => {

@@ -275,6 +275,16 @@ fn a_slow_recovery_is_not_blamed_although_trials_wait_only_briefly() {
     home.uncached(campaign, &[]).code(0);
 }
 
+#[test(slow, needs(Kernel, Python))]
+fn the_counterexample_of_a_hang_does_not_become_a_crash() {
+    let home = store("crashes-or-hangs", "");
+    let found = home.uncached("run w.yaml --exact --seed 1 --format json", &[]).code(1);
+    assert_eq!(ids(&found, "new"), ["recovery/did-not-serve@restart"]);
+    let folder = found.json()["findings"][0]["folder"].as_str().unwrap().to_owned();
+    let verdict = home.read(home.campaign("reports").join(&folder).join("verdict.json"));
+    assert!(folder.ends_with("shrunk") && !verdict.contains("KeyError"), "{verdict}");
+}
+
 #[test(slow, needs(Python))]
 fn a_livelock_that_happens_once_is_violated_and_saved() {
     let home = store("stuck", "recovery: 1s\ntimeouts: { attempt: 1s, operation: 5s }");

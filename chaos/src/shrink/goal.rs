@@ -2,7 +2,7 @@
 
 use super::Trials;
 use super::failed::Failed;
-use crate::check::{Property, ViolationKind, check};
+use crate::check::{Property, PropertyExt, ViolationKind, check};
 use crate::facts::Recorded;
 use crate::faults::disk::POSIX_ONLY;
 use crate::finding::{Case, Failure, Id, Signature};
@@ -20,6 +20,8 @@ pub struct Goal {
     pub log: Option<String>,
     /// Whether the failure may depend on a disk state that POSIX allows but ext4 never produces.
     posix_only: bool,
+    /// Whether a node may crash before the failure. A crash is a simpler cause of any outage, so shrinking would drift to it.
+    may_crash: bool,
     /// The source lines at which a test failed; the signature has only the test's name. The rest of the message may be
     /// random, so demanding it would make every change to the virtual machine seem to remove the failure.
     lines: BTreeSet<String>,
@@ -37,6 +39,7 @@ impl Goal {
             signature,
             log: None,
             posix_only: true,
+            may_crash: true,
             lines: BTreeSet::new(),
             siblings: Vec::new(),
         }
@@ -94,6 +97,7 @@ impl Goal {
         }
         let evidence = goal.evidence(plan, &execution, trials.stop).unwrap_or_default();
         goal.posix_only = is_posix_only(&evidence, &execution);
+        goal.may_crash = has_crash(&evidence, &execution);
         if plan.target.is_test() && goal.signature.property() == Some(Property::TESTS) {
             goal.lines = source_lines(&evidence.summary);
         }
@@ -123,8 +127,15 @@ impl Goal {
         let evidence = self.signatures(plan).find_map(violation)?.evidence;
         let has_line =
             self.lines.is_empty() || !self.lines.is_disjoint(&source_lines(&evidence.summary));
-        (has_line && (self.posix_only || !is_posix_only(&evidence, execution))).then_some(evidence)
+        let has_drifted = (!self.posix_only && is_posix_only(&evidence, execution))
+            || (!self.may_crash && property.is_timed() && has_crash(&evidence, execution));
+        (has_line && !has_drifted).then_some(evidence)
     }
+}
+
+fn has_crash(evidence: &Evidence, execution: &Execution) -> bool {
+    let mut crashes = execution.nodes.iter().filter_map(|node| node.crashed.as_ref());
+    crashes.any(|crash| evidence.time.is_none_or(|seen| crash.time <= seen))
 }
 
 fn is_posix_only(evidence: &Evidence, execution: &Execution) -> bool {

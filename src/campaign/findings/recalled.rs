@@ -48,11 +48,12 @@ pub fn recall(
             continue;
         };
         let needs_shrinking = is_unfinished(&run.workload, run.seed, Step::Shrinking);
-        if ended && can_shrink_further(&run, &plan, trials) {
-            let cause = Cause { plan: Some(Box::new(plan)), ..cause.clone() };
-            interrupted.push(Interrupted { cause, needs_shrinking: true, is_minimal: false });
-        }
-        if ended || (!needs_shrinking && run.rate.is_some()) {
+        let is_deterministic = trials.world.kind().is_deterministic();
+        if ended || (run.rate.is_some() && (is_deterministic || !needs_shrinking)) {
+            if can_shrink_further(&run, &plan, trials) {
+                let cause = Cause { plan: Some(Box::new(plan)), ..cause.clone() };
+                interrupted.push(Interrupted { cause, needs_shrinking: true, is_minimal: false });
+            }
             run.replay = ReplayCommand::of_folder(&folder, &spec.options.world).to_string();
             finished.push(cause.key());
             results.shrunk(run, None);
@@ -75,7 +76,9 @@ pub fn recall(
         let still_holds = match &diagnostic {
             Diagnostic::Unfinished { seed, .. } => {
                 let mut kept = results.so_far().shrunk.iter();
+                let mut repeated = interrupted.iter().map(|finding| &finding.cause);
                 kept.any(|run| (&run.workload, run.seed) == (&workload, *seed))
+                    && !repeated.any(|cause| (&cause.workload, cause.seed) == (&workload, *seed))
             }
             Diagnostic::TrialFailed { .. } => true,
             _ => false,

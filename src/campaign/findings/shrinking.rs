@@ -9,7 +9,7 @@ use crate::campaign::config::sources::Sources;
 use crate::campaign::store::results::Results;
 use crate::campaign::worlds::trials::TrialWorld;
 use crate::record::{CampaignEvent, Finding, ShrunkRun, State};
-use crate::report::folder::{SHRUNK, link_shrunk};
+use crate::report::folder::link_shrunk;
 use crate::report::stored::reproducer::Reproducer;
 use chaos::check::{check, foremost};
 use chaos::diagnostic::Step;
@@ -18,12 +18,12 @@ use chaos::explanation::counterexample_size;
 use chaos::explanation::machine::{explanation, narrowed_dimensions};
 use chaos::facts::Recorded;
 use chaos::finding::{Case, Responder};
-use chaos::plan::{Plan, Size};
+use chaos::plan::{Plan, Size, Wait};
 use chaos::shrink::{self, Deadline, Shrunk, Trials};
 use chaos::workload::steps_of;
 use chaos::world::{World, WorldKind};
 use chaos_checker::Budget;
-use chaos_node::{Nanos, fnv1a};
+use chaos_node::Nanos;
 use chaos_os::sync::lock;
 use chaos_property::Repeat;
 use std::collections::BTreeSet;
@@ -53,22 +53,34 @@ impl Examiner<'_> {
             let next = candidates.into_iter().find(|finding| done.insert(key(finding)));
             match next.map(Subject::of) {
                 // After Ctrl-C, a finding that is already shrunk is still saved.
-                Some(subject) if !self.interrupt.is_set() || subject.cause.is_shrunk => {
-                    self.shrink(subject, results);
+                Some(mut subject) if !self.interrupt.is_set() || subject.cause.is_shrunk => {
+                    if let Some((shrunk, unsaved)) = self.shrink(&mut subject, results) {
+                        results.examined(subject.into_cause());
+                        results.shrunk(shrunk, unsaved);
+                    }
                 }
                 _ => return,
             }
         }
     }
 
-    /// Gives a new budget to each counterexample that a resumed campaign had left unfinished.
+    /// Gives a new budget to each counterexample that a resumed campaign had left unfinished. The result goes to a new folder, and
+    /// replaces the old one only once its failure rate is measured.
     fn shrink_further(&self, results: &mut Results) {
         let mut findings = results.so_far().separate_findings();
         findings.retain(|finding| finding.shrunk.is_some());
         for mut subject in Vec::from_iter(findings.iter().map(Subject::of)) {
-            if self.interrupted(&subject).is_some() && !self.interrupt.is_set() {
-                (subject.work, subject.cause.is_shrunk) = (WorkBudget::of_finding(0), false);
-                self.shrink(subject, results);
+            if self.interrupted(&subject).is_none() || self.interrupt.is_set() {
+                continue;
+            }
+            let trials = subject.cause.passes.trials();
+            subject.folder_name = format!("{}-{trials}", subject.folder_name);
+            (subject.work, subject.cause.is_shrunk) = (WorkBudget::of_finding(0), false);
+            if let Some((shrunk, None)) = self.shrink(&mut subject, results)
+                && shrunk.rate.is_some()
+            {
+                results.examined(subject.into_cause());
+                results.shrunk(shrunk, None);
             }
         }
     }
@@ -103,11 +115,11 @@ impl Examiner<'_> {
         if self.world.kind().is_deterministic() {
             announce(subject, None, results);
         }
-        let shared = Mutex::new(&mut *results);
+        let (shared, wait) = (Mutex::new(&mut *results), start.0.schedule.wait);
         let mut needs = None;
         let progress = &mut |plan: &Plan, execution: &Recorded| {
             if !plan.target.is_test() {
-                self.save_provisional(subject, plan, execution, &mut lock(&shared));
+                self.save_provisional(subject, (plan, wait), execution, &mut lock(&shared));
                 return announce(subject, Some(plan), &mut lock(&shared));
             }
             let now = plan.exact.machine.as_deref().and_then(narrowed_dimensions);
@@ -136,11 +148,12 @@ impl Examiner<'_> {
         found
     }
 
-    /// Saves the smallest case so far where the counterexample will be, because exact trials are slow.
+    /// Saves the smallest case so far where the counterexample will be, because exact trials are slow. The saved plan has the
+    /// `whole` wait, so that its replay cannot blame a slow recovery.
     fn save_provisional(
         &self,
         subject: &Subject,
-        plan: &Plan,
+        (plan, whole): (&Plan, Wait),
         execution: &Recorded,
         results: &mut Results,
     ) {
@@ -149,7 +162,8 @@ impl Examiner<'_> {
         };
         let checks = Vec::from_iter(subject.signature.property());
         let outcomes = check(&plan.clone().with_checks(checks), execution, &Budget::default());
-        let folder = Some(folder.join(folder_name(subject)));
+        let folder = Some(folder.join(&subject.folder_name));
+        let plan = &plan.clone().edited(|new| new.schedule.wait.overtime = whole.overtime);
         // An error recurs when the final counterexample is saved, and is reported then.
         if let (saved, None) = self.store().save(plan, execution, outcomes, folder) {
             results.emit(&CampaignEvent::Provisional { replay: saved.replay });
@@ -169,23 +183,28 @@ impl Examiner<'_> {
         }
     }
 
-    fn shrink(&self, mut subject: Subject, results: &mut Results) {
+    /// Shrinks, saves and measures. Returns the counterexample and any error of saving.
+    fn shrink(
+        &self,
+        subject: &mut Subject,
+        results: &mut Results,
+    ) -> Option<(ShrunkRun, Option<io::Error>)> {
         let Examiner { world, targets, interrupt, .. } = *self;
-        let Some(plan) = self.plan_for(&subject) else { return };
+        let plan = self.plan_for(subject)?;
         let (run, goal, deadline) =
-            (subject.run.clone(), &self.goal(&subject), &self.deadline(&subject));
+            (subject.run.clone(), &self.goal(subject), &self.deadline(subject));
         let mut again = None;
         if !world.kind().is_deterministic() {
-            announce(&subject, None, results);
+            announce(subject, None, results);
             again = elsewhere::again(&plan, goal, targets, interrupt, &mut |plan, _| {
-                announce(&subject, Some(plan), results);
+                announce(subject, Some(plan), results);
             });
         }
         let (found, elsewhere) = match again {
             Some(again) => {
                 Examiner { world: &*again.world, ..*self }.report_if_stopped(
                     &again.shrunk,
-                    &subject,
+                    subject,
                     results,
                 );
                 let replays = Some(shrink::measure(&plan, goal, world, targets, deadline));
@@ -194,7 +213,7 @@ impl Examiner<'_> {
             None if subject.cause.is_shrunk => {
                 (shrink::reproduce(&plan, goal, Trials { world, targets, stop: &|| false }), None)
             }
-            None => (self.search(&mut subject, (&plan, None), results), None),
+            None => (self.search(subject, (&plan, None), results), None),
         };
         subject.cause.passes.extend(&found.passes);
         let there = match &elsewhere {
@@ -205,7 +224,7 @@ impl Examiner<'_> {
             (found.plan.clone(), results.so_far().is_expected(&run.workload));
         let is_short = there.world.kind() == WorldKind::Exact && !subject.cause.recovers_slowly;
         let overtime = if is_short { found.short_wait(goal) } else { Nanos::MAX };
-        let (mut shrunk, mut unsaved) = there.smaller(&mut subject, &plan, found, results);
+        let (mut shrunk, mut unsaved) = there.smaller(subject, &plan, found, results);
         if let Some(folder) = &shrunk.folder
             && !is_expected
         {
@@ -213,7 +232,7 @@ impl Examiner<'_> {
             let original =
                 if world.kind() == WorldKind::Exact { self.spec.plan_of(&run) } else { Some(plan) };
             let original = if elsewhere.is_none() { original } else { None };
-            let measured = there.measure(&subject, (small, original), overtime, results);
+            let measured = there.measure(subject, (small, original), overtime, results);
             let reproducer =
                 Reproducer { finding: subject.saved(&measured), plan: measured.plan.clone() };
             let folder = self.spec.start.out.join(folder);
@@ -229,8 +248,7 @@ impl Examiner<'_> {
                 subject.measured(measured);
             }
         }
-        results.examined(subject.into_cause());
-        results.shrunk(shrunk, unsaved);
+        Some((shrunk, unsaved))
     }
 
     /// Checks the result of shrinking, and saves it in the folder of the original run. Returns its record and any error of
@@ -276,8 +294,7 @@ impl Examiner<'_> {
         shrunk.size = counterexample_size(&case.plan, &case.execution, &case.outcomes);
         let mut title = None;
         if let Some((shown, failure)) = self.goal(subject).find(&case) {
-            let symptoms = case.consequences(failure).map(|later| later.id.symptom().to_owned());
-            shrunk.leads_to = symptoms.collect();
+            shrunk.leads_to = case.leads_to(failure);
             if let Some(now) = Responder::of(&case, shown)
                 && let Some(run) = self.case(&subject.run)
                 && let Some(before) = Responder::of(&run, &subject.signature)
@@ -315,26 +332,18 @@ impl Examiner<'_> {
         }
         shrunk.exact = execution.exact.as_ref().map(|it| it.repeat == Repeat::Alike);
         let Some(folder) = &subject.run.folder else { return (shrunk, None) };
-        let name = folder_name(subject);
+        let name = &subject.folder_name;
         let (saved, mut unsaved) =
-            self.store().save(&case.plan, &execution, case.outcomes, Some(folder.join(&name)));
+            self.store().save(&case.plan, &execution, case.outcomes, Some(folder.join(name)));
         if saved.folder.is_some() {
             (shrunk.folder, shrunk.replay) = (saved.folder, saved.replay);
             unsaved =
-                link_shrunk(&self.spec.start.out.join(folder), &name, &shrunk, title.as_deref())
+                link_shrunk(&self.spec.start.out.join(folder), name, &shrunk, title.as_deref())
                     .err()
                     .map(io::Error::from);
         }
         (shrunk, unsaved)
     }
-}
-
-/// The name of a counterexample's folder, which is inside the folder of the original run.
-fn folder_name(subject: &Subject) -> String {
-    if subject.run.failures.first() == Some(&subject.failure) {
-        return SHRUNK.to_owned();
-    }
-    format!("{SHRUNK}-{:08x}", fnv1a(subject.failure.id.symptom().as_bytes()) as u32)
 }
 
 /// Reports the smallest plan so far, or with None that shrinking begins.

@@ -1,10 +1,12 @@
 //! What is known about a finding while it is examined and shrunk.
 
 use crate::record::{Cause, Finding, RunRecord, SavedFinding};
+use crate::report::folder::SHRUNK;
 use chaos::experiment::WorkBudget;
 use chaos::experiment::measurement::Measurement;
 use chaos::finding::{Failure, Id, Signature};
 use chaos::shrink::PassLog;
+use chaos_node::fnv1a;
 use std::collections::BTreeSet;
 
 /// A finding while it is examined, with the run that serves as its example.
@@ -14,6 +16,8 @@ pub struct Subject {
     pub signature: Signature,
     pub cause: Cause,
     pub work: WorkBudget,
+    /// The name of the counterexample's folder, which is inside the folder of `run`.
+    pub folder_name: String,
 }
 
 impl Subject {
@@ -38,7 +42,12 @@ impl Subject {
             Some(property) if run.has_coarse_ids => Signature::any(property),
             _ => finding.saved().signature(),
         };
-        Subject { run, failure, signature, work: WorkBudget::of_finding(cause.spent), cause }
+        let mut folder_name = SHRUNK.to_owned();
+        if run.failures.first() != Some(&failure) {
+            folder_name = format!("{SHRUNK}-{:08x}", fnv1a(failure.id.symptom().as_bytes()) as u32);
+        }
+        let work = WorkBudget::of_finding(cause.spent);
+        Subject { run, failure, signature, cause, work, folder_name }
     }
 
     pub fn into_cause(self) -> Cause {

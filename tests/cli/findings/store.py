@@ -7,7 +7,8 @@ import time
 with open("edit") as file:
     edit = file.read()
 log = os.open(os.environ["CHAOS_DATA"] + "/log", os.O_RDWR | os.O_CREAT | os.O_APPEND)
-data = dict(line.split() for line in os.read(log, 1 << 20).decode().splitlines())
+rows = os.read(log, 1 << 20).decode().splitlines()
+data = dict(row.split() for row in rows)
 last_request = time.monotonic()
 # It happens once, as a rare race would.
 is_stuck = edit == "stuck" and bool(data) and not os.path.exists("happened")
@@ -19,8 +20,11 @@ if is_stuck:
         pass
     if child == 0:
         os._exit(0)
-# After a restart, the first never serves again, and the second only after a minute.
-if edit in ("hangs", "dawdles") and data:
+# `crashes-or-hangs` has two bugs, and a short history has only the first.
+if edit.startswith("crashes") and 0 < len(rows) < 6:
+    raise KeyError
+# After a restart, it never serves again, or only after a minute.
+if edit.endswith(("hangs", "dawdles")) and data:
     time.sleep(60 if edit == "dawdles" else 10**6)
 
 

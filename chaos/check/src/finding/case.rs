@@ -2,7 +2,9 @@
 
 use super::needs::{Classifier, Needs};
 use super::{Failure, Id, Signature, failures};
-use crate::check::{Outcome, Property, Status, Verdict, Violation, check, doubted_flaw};
+use crate::check::{
+    Outcome, Property, PropertyExt, Status, Verdict, Violation, check, doubted_flaw,
+};
 use chaos_checker::Budget;
 use chaos_plan::facts::Recorded;
 use chaos_plan::plan::Plan;
@@ -81,10 +83,15 @@ impl Case {
         self.failures.iter().find(|failure| signature.matches(failure))
     }
 
-    /// The failures that follow from `cause`.
-    pub fn consequences(&self, cause: &Failure) -> impl Iterator<Item = &Failure> {
-        let symptom = Some(cause.id.symptom());
-        self.failures.iter().filter(move |failure| failure.follows.as_deref() == symptom)
+    /// The symptoms that follow from `cause`, and that may reveal its bug in another run. A crash or wrong data can lead to an
+    /// outage, but is noticed before it. So a run that begins with the outage has another bug.
+    pub fn leads_to(&self, cause: &Failure) -> BTreeSet<String> {
+        let is_timed = |failure: &Failure| failure.property().is_some_and(|own| own.is_timed());
+        let later = self.failures.iter().filter(|later| {
+            later.follows.as_deref() == Some(cause.id.symptom())
+                && is_timed(later) == is_timed(cause)
+        });
+        later.map(|later| later.id.symptom().to_owned()).collect()
     }
 
     /// The failures that the workload does not accept, and that are not consequences of an earlier failure.

@@ -93,6 +93,11 @@ impl Failure {
         Signature::Symptom { id: self.id.clone(), needs_proof: false }
     }
 
+    fn follows_crash(&self) -> bool {
+        let property = self.follows.as_deref().and_then(|symptom| symptom.split('/').next());
+        property == Some(Property::NO_CRASH.name())
+    }
+
     /// Whether the failure has this symptom in its id, in its wider or narrower id, or in the id of a subtest.
     fn has_symptom(&self, symptom: &str) -> bool {
         let mut ids =

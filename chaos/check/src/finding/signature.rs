@@ -45,6 +45,8 @@ impl Signature {
 
     pub fn matches(&self, failure: &Failure) -> bool {
         match self {
+            // A crashed node does not serve, but that is not the hang or the outage that a finding describes.
+            Signature::Symptom { .. } if failure.follows_crash() => false,
             Signature::Symptom { id, needs_proof } => {
                 failure.has_symptom(id.symptom())
                     || failure.id.property() == id.symptom()
@@ -64,7 +66,9 @@ impl Signature {
     /// counts as fixed if the store loses only unacknowledged writes.
     pub fn may_have_become(&self, failure: &Failure) -> bool {
         let is_loss = matches!(self, Signature::Symptom { id, .. } if id.loses_write());
-        failure.property() == self.property() && !(is_loss && failure.id.loses_unacknowledged())
+        failure.property() == self.property()
+            && !failure.follows_crash()
+            && !(is_loss && failure.id.loses_unacknowledged())
     }
 
     /// Whether `failure` shows that the bug with this signature is still present after a fix.

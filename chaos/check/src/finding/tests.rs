@@ -44,6 +44,25 @@ fn a_stale_read_comes_from_the_newest_leader_or_from_a_deposed_one() {
 }
 
 #[test]
+fn the_outage_after_a_crash_is_neither_a_variant_nor_a_recurrence_of_a_hang() {
+    let (plan, execution) = history("kv", "put=a get=null");
+    let mut case = case(plan, execution, &[]);
+    let failure = |property: Property, text: &str, follows: Option<&str>| Failure {
+        id: id(text),
+        kind: ViolationKind::any(property),
+        follows: follows.map(str::to_owned),
+        ..case.failures[0].clone()
+    };
+    let hang = failure(Property::RECOVERY, "recovery/did-not-serve", None);
+    case.failures = vec![
+        failure(Property::NO_CRASH, "no-crash/site", None),
+        failure(Property::RECOVERY, "recovery/did-not-serve", Some("no-crash/site")),
+    ];
+    assert!(hang.signature().matches(&hang) && case.find(&hang.signature()).is_none());
+    assert!(case.leads_to(&case.failures[0]).is_empty());
+}
+
+#[test]
 fn an_anomaly_is_named_only_if_the_history_proves_it() {
     for (model, operations, expected) in [
         ("kv", "put=a put=b get=b", ""),
