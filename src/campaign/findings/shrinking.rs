@@ -17,7 +17,7 @@ use chaos::experiment::WorkBudget;
 use chaos::explanation::counterexample_size;
 use chaos::explanation::machine::{explanation, narrowed_dimensions};
 use chaos::facts::Recorded;
-use chaos::finding::{Case, Responder};
+use chaos::finding::{Case, Failure, Responder, Signature};
 use chaos::plan::{Plan, Size, Wait};
 use chaos::shrink::{self, Deadline, Shrunk, Trials};
 use chaos::workload::steps_of;
@@ -251,6 +251,30 @@ impl Examiner<'_> {
         Some((shrunk, unsaved))
     }
 
+    /// Records what the counterexample's failure leads to, and how it differs from that of the original run.
+    fn compare(
+        &self,
+        subject: &Subject,
+        case: &Case,
+        (shown, failure): (&Signature, &Failure),
+        shrunk: &mut ShrunkRun,
+    ) {
+        shrunk.leads_to = case.leads_to(failure);
+        if let Some(now) = Responder::of(case, shown)
+            && let Some(run) = self.case(&subject.run)
+            && let Some(before) = Responder::of(&run, &subject.signature)
+            && before != now
+        {
+            shrunk.responders = Some([before, now]);
+        }
+        // If the failure has become the consequence of another one, the counterexample is about that one.
+        let mut causes = case.failures.iter();
+        let cause = causes.find(|cause| Some(cause.id.symptom()) == failure.follows.as_deref());
+        let first = cause.unwrap_or(failure);
+        shrunk.other_symptom =
+            (!subject.signature.matches(first)).then(|| first.title.headline.clone());
+    }
+
     /// Checks the result of shrinking, and saves it in the folder of the original run. Returns its record and any error of
     /// saving.
     fn smaller(
@@ -294,21 +318,8 @@ impl Examiner<'_> {
         shrunk.size = counterexample_size(&case.plan, &case.execution, &case.outcomes);
         let mut title = None;
         if let Some((shown, failure)) = self.goal(subject).find(&case) {
-            shrunk.leads_to = case.leads_to(failure);
-            if let Some(now) = Responder::of(&case, shown)
-                && let Some(run) = self.case(&subject.run)
-                && let Some(before) = Responder::of(&run, &subject.signature)
-                && before != now
-            {
-                shrunk.responders = Some([before, now]);
-            }
             shrunk.summary.clone_from(&failure.summary);
-            // If the failure has become the consequence of another one, the counterexample is about that one.
-            let mut causes = case.failures.iter();
-            let cause = causes.find(|cause| Some(cause.id.symptom()) == failure.follows.as_deref());
-            let first = cause.unwrap_or(failure);
-            shrunk.other_symptom =
-                (!subject.signature.matches(first)).then(|| first.title.headline.clone());
+            self.compare(subject, &case, (shown, failure), &mut shrunk);
             subject.learn(failure, &accepted);
             // The counterexample's report shows only its main violation, so it gets the finding's title only if
             // that violation is the finding's.
