@@ -72,7 +72,7 @@ pub struct Claim {
     pub faults: NeededFaults,
     /// The other plans that have shown the failure, such as the run before it was shrunk.
     pub originals: Vec<Plan>,
-    /// Plans from a few new seeds. A saved regression needs them, because its campaign may have hardly any other run.
+    /// New plans besides the campaign's runs. A saved regression needs some, because its campaign may have hardly any other run.
     pub new_runs: Vec<Plan>,
     /// The partial result of an interrupted verification, whose schedules are not executed again.
     pub earlier: Verification,

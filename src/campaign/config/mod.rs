@@ -2,6 +2,7 @@
 
 mod boots;
 pub mod changes;
+mod further_restarts;
 pub mod machine;
 pub mod options;
 pub mod order;

@@ -4,7 +4,7 @@ use super::changes::Changes;
 use super::options::{CampaignOptions, WorldOptions};
 use super::stored::SavedOptions;
 use super::workloads::WorkloadText;
-use super::{regressions, shipped};
+use super::{further_restarts, regressions, shipped};
 use crate::campaign::failure::{Blame, Failure};
 use crate::platform;
 use crate::record::{CampaignKind, SavedFinding};
@@ -238,7 +238,12 @@ impl Surroundings {
             witnesses: self.finding.witnesses.clone(),
             faults: NeededFaults::of(&self.finding.id, counterexample),
             originals: self.originals.clone(),
-            new_runs: Vec::new(),
+            new_runs: match &self.search {
+                Some(search) if is_needed(kill::KIND.name, &self.finding.id) => {
+                    further_restarts::plans(counterexample, &search.workload)
+                }
+                _ => Vec::new(),
+            },
             earlier: self.earlier.clone(),
             effort: Effort::REQUESTED,
             points: self.points.clone(),
