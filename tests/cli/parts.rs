@@ -208,7 +208,9 @@ fn a_resumed_campaign_continues_with_its_smallest_counterexample() {
             json!({ "unfinished": { "step": step, "seed": end["shrunk"][0]["seed"] } });
         end["remarks"] = json!([{ "workload": "w", "diagnostic": unfinished }]);
         (end["interrupted"], end["shrunk"][0]["rate"]) = (json!(true), Value::Null);
-        end["causes"][0]["plan"]["workload"] = json!("marked");
+        let seed = end["shrunk"][0]["seed"].clone();
+        let mut causes = end["causes"].as_array_mut().unwrap().iter_mut();
+        causes.find(|cause| cause["seed"] == seed).unwrap()["plan"]["workload"] = json!("marked");
         fs::write(&file, stored.to_string()).unwrap();
 
         let resumed = home.chaos(&["run", "--resume", campaign.to_str().unwrap()]).code(1);
