@@ -22,6 +22,11 @@ jobs:
             target
           key: nightly-${{ runner.os }}-${{ hashFiles('Cargo.lock') }}
       - run: cargo build --locked --release
+      - uses: actions/cache/restore@v5
+        with:
+          path: state
+          key: nightly-state-${{ github.run_id }}-${{ github.run_attempt }}
+          restore-keys: nightly-state-
       # Each night starts at another seed; each shard runs a part of the seeds.
       - name: campaign
         env:
@@ -29,7 +34,7 @@ jobs:
           SHARD: ${{ matrix.shard }}
         run: |
           ./target/release/chaos run workloads/raft-kv.yaml workloads/bully.yaml workloads/gfs-lease.yaml \
-            --budget 40m --seed "$((NIGHT * 1000000))" --shard "$SHARD/4" \
+            --budget 40m --seed "$((NIGHT * 1000000))" --shard "$SHARD/4" --state state \
             --out "shards/$SHARD" --junit "junit-$SHARD.xml"
       - uses: actions/upload-artifact@v6
         if: always()
@@ -162,13 +167,22 @@ jobs:
         with:
           path: parts
           pattern: shard-*
+      - uses: actions/cache/restore@v5
+        with:
+          path: state
+          key: nightly-state-${{ github.run_id }}-${{ github.run_attempt }}
+          restore-keys: nightly-state-
       # A violation already fails its shard's job, so this one only merges.
       - name: merge
         run: |
           code=0
-          ./target/release/chaos merge parts/*/shards/* --out reports \
+          ./target/release/chaos merge parts/*/shards/* --out reports --state state \
             --junit junit.xml --keep-regressions || code=$?
           [ "$code" -le 2 ] || exit "$code"
+      - uses: actions/cache/save@v5
+        with:
+          path: state
+          key: nightly-state-${{ github.run_id }}-${{ github.run_attempt }}
       - uses: actions/upload-artifact@v6
         if: always()
         with:
@@ -177,4 +191,5 @@ jobs:
           path: |
             reports
             junit.xml
+            state
             workloads/regressions.jsonl

@@ -40,7 +40,7 @@ pub use {
     chaos_logs::{crash_reports, election, stack_trace},
     chaos_network::{self as network, clock},
     chaos_notation as notation,
-    chaos_plan::{diagnostic, facts, faults, interrupt, plan, targets, vocabulary},
+    chaos_plan::{diagnostic, facts, faults, interrupt, limit, plan, targets, vocabulary},
     chaos_run::{driver, nemesis, world},
     chaos_text::{known_secrets, secret_names, secrets, text},
     chaos_workload as workload,

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 /// From the bottom. A module may import those that precede it.
 const LAYERS: &str = "
-    quantities interrupt names vocabulary property allowed_loss world_kind stage sample diagnostic
+    quantities interrupt names vocabulary property allowed_loss world_kind stage sample limit diagnostic
     faults plan targets validation facts
     stored crash_reports election stack_trace
     properties check finding explanation

@@ -180,13 +180,14 @@ impl Campaign {
                     results,
                 );
             }
+            examiner.recall_known(results);
             examiner.find_causes(results);
             examiner.run_controls(results);
         }
         if !spec.options.no_shrink && !results.is_full() {
             examiner.shrink_findings(results);
         }
-        if spec.options.keep_regressions {
+        if spec.options.keep_regressions || spec.options.state.is_some() {
             examiner.measure_findings(results);
         }
     }

@@ -8,7 +8,7 @@ use super::config::source::Source;
 use super::config::spec::Spec;
 use super::config::stored::SavedOptions;
 use super::config::verifying::Surroundings;
-use super::config::{origin, regressions, test_mode, workloads};
+use super::config::{origin, regressions, state, test_mode, workloads};
 use super::failure::{Blame, Failure};
 use super::remote::Inputs;
 use super::remote::expiry::LEASE;
@@ -65,13 +65,15 @@ impl Campaign {
         let random = || if single { eventful_seed(&loaded, random_seed()) } else { random_seed() };
         let seed = options.seed.unwrap_or_else(random);
         saved.options.seed = Some(seed);
-        let regressions = match saved.options.no_regressions {
+        let mut regressions = match saved.options.no_regressions {
             true => Vec::new(),
             false => regressions::known(&saved, &mut loaded, targets)?,
         };
+        let memory = state::recall(&saved, &loaded, targets, &mut regressions)?;
         let start = CampaignStart {
             workload: name(&saved.options, &loaded),
             seed,
+            memory,
             kind: saved.search(&regressions)?,
             ..CampaignStart::default()
         };
@@ -171,6 +173,7 @@ impl Campaign {
             engine: EngineOptions::default(),
             report: ReportOptions::default(),
             keep_regressions: false,
+            state: None,
             // The whole campaign shrinks the findings once, for all shards together.
             no_shrink: true,
             ..options

@@ -39,8 +39,13 @@ pub(super) fn all<'a>(
     later: Vec<(&'a str, Diagnostic)>,
 ) -> Vec<Reported<'a>> {
     let mut all = Vec::new();
-    let mut add = |workload, diagnostic: Diagnostic, example| {
-        let severity = start.severity(&diagnostic, workload);
+    let left = later.iter().filter(|(_, own)| matches!(own, Diagnostic::SituationsLeft { .. }));
+    let unfinished = BTreeSet::from_iter(left.map(|(workload, _)| *workload));
+    let mut add = |workload: Option<&'a str>, diagnostic: Diagnostic, example| {
+        let mut severity = start.severity(&diagnostic, workload);
+        if diagnostic.is_unreached() && workload.is_some_and(|name| unfinished.contains(name)) {
+            severity = Severity::Note;
+        }
         all.push(Reported { diagnostic, severity, workload, example });
     };
     for diagnostic in start
@@ -86,29 +91,35 @@ pub(super) fn all<'a>(
                 add(name, diagnostic, None);
             }
         }
-        if let Some(run) = part.missed_reactions.first() {
-            let first = run.missed_reaction.clone().unwrap_or_default();
-            add(
-                name,
-                Diagnostic::ReactionMissed { runs: part.missed_reactions.runs, first },
-                Some(run),
-            );
-        }
-        if let Some(run) = part.late.first() {
-            add(name, Diagnostic::LateUnderLoad, Some(run));
-        }
-        if let Some(run) = part.repeated.first() {
-            add(name, Diagnostic::RepeatedAfterStall { runs: part.repeated.runs }, Some(run));
-        }
-        // If no run has a verdict, the logged error is the likely cause, so it is not reported as a warning that the user could allow.
-        if let Some(run) = part.logged_errors.first()
-            && part.tally.runs() > part.tally.unknown
-        {
-            let first = run.logged_error.clone().unwrap_or_default();
-            add(name, Diagnostic::LoggedErrors { runs: part.logged_errors.runs, first }, Some(run));
+        for (diagnostic, run) in with_examples(part) {
+            add(name, diagnostic, Some(run));
         }
     }
     all.sort_by_key(|it| Reverse(it.severity));
+    all
+}
+
+/// The diagnostics that name a run as their example.
+fn with_examples(part: &Part) -> Vec<(Diagnostic, &RunRecord)> {
+    let mut all = Vec::new();
+    if let Some(run) = part.missed_reactions.first() {
+        let first = run.missed_reaction.clone().unwrap_or_default();
+        all.push((Diagnostic::ReactionMissed { runs: part.missed_reactions.runs, first }, run));
+    }
+    for (limit, runs) in &part.limits {
+        all.extend(runs.first().map(|run| (Diagnostic::LimitFound { limit: limit.clone() }, run)));
+    }
+    all.extend(part.late.first().map(|run| (Diagnostic::LateUnderLoad, run)));
+    if let Some(run) = part.repeated.first() {
+        all.push((Diagnostic::RepeatedAfterStall { runs: part.repeated.runs }, run));
+    }
+    // If no run has a verdict, the logged error is the likely cause, so it is not reported as a warning that the user could allow.
+    if let Some(run) = part.logged_errors.first()
+        && part.tally.runs() > part.tally.unknown
+    {
+        let first = run.logged_error.clone().unwrap_or_default();
+        all.push((Diagnostic::LoggedErrors { runs: part.logged_errors.runs, first }, run));
+    }
     all
 }
 

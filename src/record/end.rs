@@ -10,11 +10,12 @@ use chaos::diagnostic::{Diagnostic, Severity};
 use chaos::experiment::verification::Verification;
 use chaos::facts::notes::ServiceKind;
 use chaos::plan::Rules;
+use chaos::search::Listing;
 use chaos::text::listed;
 use chaos::world::WorldKind;
 use chaos_backend_coverage::Coverage;
 use chaos_node::Nanos;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// The results of a campaign: so far while it runs, and final at its end.
@@ -29,6 +30,8 @@ pub struct CampaignEnd {
     /// The violations that also occurred in a control run, a re-execution with one client and no faults.
     pub controls: Vec<Control>,
     pub remarks: BTreeSet<Remark>,
+    /// With `--state`, the list of situations of each workload.
+    pub listings: Listings,
     pub coverage: Option<Arc<Coverage>>,
     /// Whether the campaign was stopped before its end.
     pub interrupted: bool,
@@ -39,6 +42,9 @@ pub struct CampaignEnd {
     /// CPU time of all processes that chaos started: nodes, clients, and the guest kernels of deterministic runs.
     pub node_cpu: Nanos,
 }
+
+/// The list of situations of each workload, by its name.
+pub type Listings = BTreeMap<String, Listing>;
 
 /// How many runs reached a [mark](chaos_node::Mark), a rare code path that the target reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -89,6 +95,13 @@ impl CampaignEnd {
     /// A campaign before its first run.
     pub fn of(start: &CampaignStart) -> CampaignEnd {
         CampaignEnd { start: start.clone(), runs: Runs::of(start), ..CampaignEnd::default() }
+    }
+
+    /// Adds the lists of a shard, or of this machine.
+    pub fn add_listings(&mut self, listings: Listings) {
+        for (workload, listing) in listings {
+            self.listings.entry(workload).or_default().merge(listing);
+        }
     }
 
     /// The minimized run for this kind of violation, or else a minimized run that violates the same property.

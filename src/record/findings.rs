@@ -235,8 +235,11 @@ impl CampaignEnd {
         let is_own = |it: &&Cause| it.workload == workload.name && it.suspected == key.id;
         let cause_of =
             |run: &RunRecord| self.causes.iter().filter(is_own).find(|it| it.seed == run.seed);
+        // A group keeps the runs with the lowest seeds, so it may lack the counterexample of an earlier night.
+        let reruns = self.runs.reruns().filter(|run| run.workload == workload.name);
+        let candidates = group.iter().chain(reruns.filter(|run| cause_of(run).is_some()));
         let example =
-            group.iter().min_by_key(|run| (cause_of(run).is_none(), run.folder.is_none()))?;
+            candidates.min_by_key(|run| (cause_of(run).is_none(), run.folder.is_none()))?;
         let (cause, failure) =
             (cause_of(example), example.failures.iter().find(|it| it.id == key.id)?.clone());
         let shrunk = self.shrunk.iter().find(|it| {

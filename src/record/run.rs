@@ -247,6 +247,9 @@ pub struct Cause {
     /// Whether a trial has mistaken a slow recovery for a missing one, so that further trials need the whole wait.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub recovers_slowly: bool,
+    /// Whether an earlier night has investigated the failure, so that the other fields are its results.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_known: bool,
 }
 
 impl Cause {

@@ -1,5 +1,6 @@
 //! What a campaign sets out to run: workloads, and the failures of earlier campaigns.
 
+use super::memory::{Memory, Remembered};
 use super::stored::StoredStart;
 use chaos::check::{Property, ViolationKind};
 use chaos::diagnostic::{Diagnostic, Severity};
@@ -40,6 +41,8 @@ pub struct CampaignStart {
     /// The marks (rare code paths that runs should reach) that each target declares, by the target's name.
     pub marks: BTreeMap<String, Marks>,
     pub kind: CampaignKind,
+    /// With `--state`, what earlier nights have tried and found.
+    pub memory: Option<Memory>,
 }
 
 /// What a campaign is for.
@@ -91,6 +94,11 @@ impl CampaignStart {
             CampaignKind::Search { regressions, .. } => regressions,
             CampaignKind::Replay { .. } | CampaignKind::Verification(_) => &[],
         }
+    }
+
+    /// What earlier nights know of a workload. None without a state.
+    pub fn remembered(&self, workload: &str) -> Option<&Remembered> {
+        self.memory.as_ref()?.workloads.get(workload)
     }
 
     /// The failure of the saved run that a replay or a verification repeats.

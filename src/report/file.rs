@@ -26,6 +26,8 @@ pub enum FolderError {
     Malformed { path: PathBuf, line: usize, reason: serde_json::Error },
     #[error("{0}. Without that file, the story is inferred from the messages")]
     Steps(Box<FolderError>),
+    #[error("{0}. The state is damaged: restore that file, or delete it to start a new state")]
+    State(Box<FolderError>),
     #[error("{}: has version {found}, but this chaos reads version {known}", .path.display())]
     Version { path: PathBuf, found: u32, known: u32 },
     #[error("{}, line {line}: expected a known failure: {reason}", .path.display())]
@@ -134,6 +136,19 @@ pub(crate) fn write(
         NamedTempFile::from_parts(File::create(&part)?, TempPath::try_from_path(part)?),
         content,
     )
+}
+
+/// Like [`write()`], but a power cut leaves the old content or the new one too.
+pub(crate) fn write_durably(
+    path: &Path,
+    content: impl FnOnce(&mut dyn Write) -> io::Result<()>,
+) -> io::Result<()> {
+    let part = path.with_added_extension("part");
+    write(path, |out| {
+        content(out)?;
+        out.flush()?;
+        File::open(&part)?.sync_all()
+    })
 }
 
 fn replace(

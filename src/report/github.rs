@@ -4,7 +4,7 @@
 //! error, because the last line of the standard output is the replay command. The summary is HTML, so that
 //! no text from a run is read as Markdown.
 
-use super::{recoveries, words};
+use super::{night, recoveries, words};
 use crate::record::{CampaignEnd, CampaignEvent, Finding, Sink, State, Status};
 use chaos::diagnostic::Severity;
 use chaos::text;
@@ -36,9 +36,9 @@ impl Sink for GitHub {
         if end.status() != Status::Valid {
             self.commands.write_all(annotations(end, &findings).as_bytes())?;
         }
-        for reported in end.diagnostics() {
-            let kind = if reported.severity == Severity::Note { "notice" } else { "warning" };
-            let line = command(kind, &words::label(&reported), &words::diagnostic(&reported, end));
+        for reported in end.diagnostics().iter().filter(|own| own.severity != Severity::Note) {
+            let line =
+                command("warning", &words::label(reported), &words::diagnostic(reported, end));
             self.commands.write_all(line.as_bytes())?;
         }
         self.commands.flush()?;
@@ -56,8 +56,12 @@ fn annotations(end: &CampaignEnd, findings: &[Finding<'_>]) -> String {
     let mut lines = String::new();
     let new: Vec<_> = findings.iter().filter(|it| it.state == State::New).collect();
     for finding in new.iter().take(MOST) {
-        let title =
-            format!("{} violated: {}", finding.id.property(), words::named(finding.example, end));
+        let life = end.life(finding).map_or_default(|life| format!(" ({})", night::life(life)));
+        let title = format!(
+            "{} violated{life}: {}",
+            finding.id.property(),
+            words::named(finding.example, end)
+        );
         let (sentence, replay) =
             (text::one_line(finding.summary()), text::one_line(finding.replay()));
         let runs = words::count(finding.runs, "run");
@@ -96,11 +100,17 @@ fn command(kind: &str, title: &str, body: &str) -> String {
 fn summary(end: &CampaignEnd, findings: &[Finding<'_>]) -> String {
     let tally = &end.runs.tally;
     let cells = [("valid", tally.valid), ("violated", tally.invalid), ("unknown", tally.unknown)];
+    let tonight = end.night();
+    let recurrences = if tonight.is_some() { Vec::new() } else { end.recurrences() };
     let markup = html! {
         h3 {
             "chaos: " (text::one_line(&end.start.workload)) ", "
             (words::count(tally.runs(), "run")) " in " (words::span(end.elapsed))
             @if end.interrupted { ", interrupted" }
+        }
+        @if let Some(own) = &tonight {
+            p { strong { (night::headline(own, end)) } }
+            @for line in night::details(own, end).iter().take(MOST) { p { (line) } }
         }
         table {
             tr { @for (name, _) in cells { th { (name) } } th { "first seed" } th { "world" } }
@@ -112,12 +122,12 @@ fn summary(end: &CampaignEnd, findings: &[Finding<'_>]) -> String {
         @for reported in end.diagnostics() {
             p { strong { (words::label(&reported)) } " " (words::diagnostic(&reported, end)) }
         }
-        @for (tried, now) in end.recurrences().iter().take(MOST) {
+        @for (tried, now) in recurrences.iter().take(MOST) {
             p { (words::remembered(tried, end)) " " strong { (words::recurrence(tried, *now)) } }
         }
         @for finding in findings.iter().take(MOST) {
             p {
-                strong { (words::state(finding.state)) ": " (words::title(finding)) } br;
+                strong { (words::life(finding, end)) ": " (words::title(finding)) } br;
                 code { (finding.id) } @if finding.is_provisional { " (provisional)" } " in " (words::count(finding.runs, "run")) ", such as "
                 (words::named(finding.example, end)) ": " (text::shortened(&text::one_line(finding.summary()), 1000))
                 @if let State::Accepted(reason) = finding.state { br; "Reason: " (text::one_line(reason)) }

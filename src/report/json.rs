@@ -6,6 +6,7 @@ use super::checks::{Checked, checks};
 use super::evidence::EvidenceReport;
 use super::folder;
 use super::line_coverage::CoverageReport;
+use super::night::NightReport;
 use super::recoveries::{self, RecoveryReport};
 use super::words;
 use crate::record::cases::{AssertionTotal, TestTotal};
@@ -123,6 +124,9 @@ struct CampaignReport {
     tests: Vec<TestReport>,
     /// The assertions of Antithesis SDKs.
     assertions: Vec<AssertionReport>,
+    /// With `--state` or `--read-state`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    night: Option<NightReport>,
     /// With `--coverage`.
     #[serde(skip_serializing_if = "Option::is_none")]
     coverage: Option<CoverageReport>,
@@ -356,6 +360,7 @@ impl CampaignReport {
         let failures = end.runs.clusters();
         CampaignReport {
             version: VERSION,
+            night: end.night().map(|night| NightReport::of(&night, end)),
             coverage: end.coverage.as_deref().map(CoverageReport::of),
             chaos: env!("CARGO_PKG_VERSION"),
             campaign: start.workload.clone(),

@@ -6,7 +6,7 @@
 //! violated as a consequence. Unknown is an error, never a success, and so is an incomplete campaign. The output of a suite
 //! lists its diagnostics and its times to recover.
 
-use super::{file, recoveries, words};
+use super::{file, night, recoveries, words};
 use crate::record::{
     CampaignEnd, CampaignEvent, Expectation, Finding, Reported, Sink, State, Verdicts,
     WorkloadStart,
@@ -61,7 +61,15 @@ fn suite(end: &CampaignEnd, workload: &WorkloadStart) -> TestSuite {
     let mut diagnostics = end.diagnostics();
     diagnostics.retain(|reported| reported.concerns(workload));
     let line = |it| format!("{}: {}\n", words::label(it), words::diagnostic(it, end));
-    let mut output: String = diagnostics.iter().map(line).collect();
+    let mut output = String::new();
+    if let Some(own) = end.night() {
+        let headline = night::headline(&own, end);
+        suite.add_property(("night", headline.as_str()));
+        output.extend(
+            [headline].into_iter().chain(night::details(&own, end)).map(|line| line + "\n"),
+        );
+    }
+    output.extend(diagnostics.iter().map(line));
     for recovery in recoveries::all(end).iter().filter(|it| it.workload == workload.name) {
         output += &format!("recovery from {}\n", recovery.line(end));
     }
@@ -216,7 +224,8 @@ fn undecided(property: Property, verdicts: &Verdicts) -> TestCaseStatus {
 fn failure(property: Property, finding: &Finding<'_>, end: &CampaignEnd) -> TestCaseStatus {
     let sentence = text::one_line(finding.summary());
     let mut status = TestCaseStatus::non_success(NonSuccessKind::Failure);
-    status.set_type(property.to_string()).set_message(sentence.as_ref());
+    let life = end.life(finding).map_or_default(|life| format!("{}: ", night::life(life)));
+    status.set_type(property.to_string()).set_message(format!("{life}{sentence}"));
     let (runs, example) =
         (words::count(finding.runs, "run"), words::recorded(finding.example, false));
     let mut words = format!(

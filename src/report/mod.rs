@@ -15,6 +15,7 @@ mod index;
 mod json;
 mod junit;
 mod line_coverage;
+pub(crate) mod night;
 mod pcapng;
 mod recoveries;
 #[cfg(test)]

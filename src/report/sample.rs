@@ -81,6 +81,7 @@ pub(crate) fn campaign() -> CampaignEnd {
         ..CampaignStart::default()
     };
     CampaignEnd {
+        listings: crate::record::Listings::new(),
         runs: totals(&start, runs),
         start,
         causes: Vec::new(),

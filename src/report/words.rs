@@ -108,6 +108,11 @@ pub(super) fn state(state: State<'_>) -> &'static str {
     }
 }
 
+/// Like [`state`], but with a state a finding that is not accepted may also be open or back.
+pub(super) fn life(finding: &Finding<'_>, end: &CampaignEnd) -> String {
+    end.life(finding).map_or_else(|| state(finding.state).to_owned(), super::night::life)
+}
+
 pub(super) fn consequences(finding: &Finding<'_>) -> Option<String> {
     let names: Vec<_> = finding.consequences.iter().map(|it| it.name()).collect();
     (!names.is_empty()).then(|| format!("later violations in such runs: {}", names.join(", ")))
@@ -235,7 +240,9 @@ pub(super) fn label(reported: &Reported<'_>) -> String {
     let code = reported.diagnostic.code();
     let severity = match (code.severity, reported.severity) {
         (Severity::Warning, Severity::Unknown) => "denied warning",
-        (Severity::Warning, Severity::Note) => "allowed warning",
+        (Severity::Warning, Severity::Note) if !reported.diagnostic.is_unreached() => {
+            "allowed warning"
+        }
         (_, severity) => severity.name(),
     };
     format!("{severity}[{}]", code.name)

@@ -137,7 +137,7 @@ fn the_present_target_counts_and_its_new_io_points_get_the_faults() {
     edit(&home, "w.yaml", "[kill: {}]", "[]");
     let fixed = verify(&home, &found, &[]).code(0);
     assert!(!fixed.words().contains("bin/yes"), "{fixed}");
-    for text in ["passed with faults at new I/O points", "[stored-workload]"] {
+    for text in ["passed with faults at new I/O points", "notes stored-workload"] {
         assert!(fixed.words().contains(text), "{fixed}");
     }
 }

@@ -12,7 +12,7 @@ const CLI: &str = r#"echo connecting >&2; exec 3<>/dev/tcp/$1/$2 || exit 0
 line=${*:3}; [ "$line" ] || read line; echo "$line" >&3; read <&3; read <&3; echo "$REPLY""#;
 
 fn run(home: &Home) -> Ended {
-    home.chaos(&["run", "w.yaml", "--exact", "--no-shrink", "--seed=1", "-j1"])
+    home.chaos(&["run", "w.yaml", "--exact", "--no-shrink", "--seed=1", "-j1", "-v"])
 }
 
 /// Runs the example, with these replacements in its workload and its server.

@@ -29,7 +29,7 @@ fn run(quirk: &str, client: &str, keys: &str) -> Ended {
 
 #[test(slow, needs(Kernel, Python))]
 fn every_report_has_the_time_of_a_late_recovery() {
-    let reports = reports(&home("writes 40", SET, ""), "--exact --deny-warnings", 0);
+    let reports = reports(&home("writes 40", SET, ""), "--exact --deny-warnings -v", 0);
     for report in &reports {
         let text = report.replace("<code>", "`").replace("</code>", "`");
         assert!(text.contains("served again 4"), "{report}");
@@ -62,12 +62,8 @@ fn late_work_is_not_lost_work() {
 
 #[test(slow, needs(Kernel, Python))]
 fn a_refusal_is_blamed_on_a_fault_only_after_a_control() {
-    let full = run("full 3", SET, "").code(2);
-    assert!(
-        codes(&full)[0] == "unknown refused-without-faults"
-            && full.out.contains("`refused: [422]`"),
-        "{full}"
-    );
+    let full = run("full 3", SET, "").code(0);
+    assert!(codes(&full).contains(&"warning limit-found".to_owned()), "{full}");
     run("full 3", &SET.replace("http:", "refused: [422], http:"), "").code(0);
     run("refuses 9999", SET, "").code(1);
 }

@@ -103,7 +103,10 @@ fn a_cluster_that_never_formed_is_unknown() {
 #[test(slow, needs(Kernel, Python))]
 fn only_a_stated_settle_is_a_deadline() {
     let eventual = |program, keys| {
-        run(&server(program, TCP, &format!("{RESTART}\nconsistency: eventual\n{keys}")), "--exact")
+        run(
+            &server(program, TCP, &format!("{RESTART}\nconsistency: eventual\n{keys}")),
+            "--exact -v",
+        )
     };
     says(&eventual("store.py lags", "").code(0), "note[late-convergence]");
     says(&eventual("store.py lags", "settle: 5s").code(1), "✗ eventual");
@@ -115,7 +118,7 @@ fn what_survives_a_dead_peer_must_survive_a_silent_one() {
     let paused = |timeout, keys| {
         let keys =
             &format!("nodes: 3\nkeys: 1\nclients: 2\nrate: 5/s\nfaults: [pause: {{}}]\n{keys}");
-        run(&server(&format!("mirror.py {timeout}"), TCP, keys), "--exact -n 2")
+        run(&server(&format!("mirror.py {timeout}"), TCP, keys), "--exact -n 2 -v")
     };
     let stuck = paused(9999, "").code(1);
     says(&stuck, "recovery/did-not-serve@network");
@@ -138,7 +141,7 @@ fn two_leaders_without_terms_may_overlap_but_not_stay() {
             &format!(
                 "target: {{ run: '{node}', leader: I lead, steps_down: I resign }}\nnodes: 2\nfaults: []\n{keys}"
             ),
-            "--exact",
+            "--exact -v",
         )
     };
     says(&elect("", 9999).code(1), "termination/split-brain");

@@ -170,7 +170,12 @@ impl AdviceTable {
     fn follow(&self, cases: &[Case], default_script: &str) {
         for case @ Case { code, workload, .. } in cases {
             let script = case.script.as_deref().unwrap_or(default_script);
-            let has_code = |ended: &Ended| ended.out.contains(&format!("[{code}]"));
+            let has_code = |ended: &Ended| {
+                let notes = ended.words().split_once(" notes ").map(|(_, rest)| rest.to_owned());
+                let notes = notes.as_ref().and_then(|rest| rest.split_once(" (see"));
+                ended.out.contains(&format!("[{code}]"))
+                    || notes.is_some_and(|(names, _)| names.split(", ").any(|name| name == code))
+            };
             let provoked = self.execute(workload, script);
             assert!(has_code(&provoked), "no `{code}`: {provoked}");
             for (advice, [old, new]) in &case.advice {

@@ -190,7 +190,7 @@ swarm: false
 faults: [kill: {{}}, command: {{ run: '{command}' }}]
 {keys}"
         ));
-        let ended = chaos(&home, "run w.yaml --exact -n 2 --seed 1").code(code);
+        let ended = chaos(&home, "run w.yaml --exact -n 2 --seed 1 -v").code(code);
         assert_eq!(ended.words().contains("never succeeded"), command == "false", "{ended}");
     }
 }

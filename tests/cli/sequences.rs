@@ -31,7 +31,7 @@ const STANDBY: &str = "  leader: 'leader of term (\\d+)'\nnodes: 2\nfaults: [pau
 fn a_leader_stays_silent_until_a_slow_standby_takes_over() {
     let found = run("standby 1", STANDBY, "-n 4 -v").code(1);
     assert!(found.err.contains("(fault sequences): election-safety violated"), "{found}");
-    let fixed = run("standby 2", STANDBY, "-n 4").code(0);
+    let fixed = run("standby 2", STANDBY, "-n 4 -v").code(0);
     assert!(fixed.out.contains("caused   2 failovers"), "{fixed}");
     assert!(fixed.out.contains("note[reaction-missed]"), "n1 never leads again: {fixed}");
     let seeds = run("standby 1", STANDBY, "-n 4 --random").code(0);
@@ -42,7 +42,7 @@ fn a_leader_stays_silent_until_a_slow_standby_takes_over() {
 fn a_stuck_replica_needs_a_drill_which_leaves_it_alive() {
     let keys = "nodes: 3\nswarm: false\nrecovery: 2s\nfaults: [kill: { victims: [n3] }]";
     // A sticky client at n3 notices the kills under any schedule.
-    let unseen = run("stuck", &format!("{keys}\nsticky: true"), "-n 1").code(0);
+    let unseen = run("stuck", &format!("{keys}\nsticky: true"), "-n 1 -v").code(0);
     assert!(unseen.out.contains("warning[no-drill]"), "{unseen}");
     assert!(unseen.out.contains("note[fsync-untested]"), "{unseen}");
     let keys = &format!("{keys}\ndrill: true");

@@ -28,7 +28,7 @@ fn run(home: &Home, flags: &str) -> Ended {
 fn a_bug_that_needs_a_long_value_is_found_and_a_limit_is_no_bug() {
     let found = run(&store("wraps", ""), "-n auto --fail-fast -j 1").code(1);
     assert!(found.out.contains("max_value_size: ") && found.out.len() < 5000, "{found}");
-    let limited = run(&store("cuts", ""), "-n 3").code(0);
+    let limited = run(&store("cuts", ""), "-n 3 -v").code(0);
     for limit in ["values have at most 100B", "`rate` rules out", "note[situations-left]"] {
         assert!(limited.words().contains(limit), "{limited}");
     }
@@ -49,7 +49,7 @@ fn an_automatic_campaign_ends_with_its_list_also_after_a_resume() {
         })
         .collect()
     };
-    let ended = run(&home, "-n auto -j 2 --out out").code(0);
+    let ended = run(&home, "-n auto -j 2 --out out -v").code(0);
     assert!(ended.out.contains("note[situations-tried]"), "{ended}");
     let (whole, campaign) = (runs(), home.campaign("out"));
     let journal = fs::read_to_string(campaign.join("runs.jsonl")).unwrap();
@@ -64,7 +64,7 @@ fn the_number_of_writes_grows_until_a_store_loses_data() {
     let home = store("forgets", "max_value_size: 0B");
     let workload = home.read("w.yaml");
     home.write("w.yaml", &workload.replace("rate: 10/s", ""));
-    let short = run(&home, "-n 3").code(0);
+    let short = run(&home, "-n 3 -v").code(0);
     assert!(short.out.contains("note[amounts-tried]"), "{short}");
     let found = run(&home, "-n auto --fail-fast --no-shrink -j 1").code(1);
     assert!(found.out.contains("kill with 3200 writes"), "{found}");
@@ -90,7 +90,7 @@ fn a_campaign_whose_faults_had_no_effect_is_unknown() {
     for (keys, runs, code, diagnostic) in [
         ("", "2", 2, "unknown[faults-untested]"),
         ("", "1", 0, "\nwarning[no-effect]"),
-        ("allow_warnings: [no-effect]", "2", 0, "allowed warning[no-effect]"),
+        ("allow_warnings: [no-effect]", "2", 0, "notes    no-effect"),
     ] {
         let home = Home::with(&format!("{workload}\n{keys}"));
         let ended = home.chaos(&["run", "w.yaml", "--sim", "--seed", "2", "-n", runs]).code(code);

@@ -101,7 +101,7 @@ fn real_time_warns_and_leaves_the_directory_alone() {
     let home = Home::new();
     let ended =
         shell(&home, "--real-time --junit reports/j.xml", "[ ! -e made ] && touch made").code(0);
-    assert!(ended.words().contains("[nothing-varied]"), "{ended}");
+    assert!(ended.words().contains("notes nothing-varied"), "{ended}");
     assert!(ended.last_line().starts_with("✓ 2 runs valid"), "{ended}");
     assert_eq!(names(home.path()), [".cache", "reports"]);
     assert!(home.path().join("reports/j.xml").exists());

@@ -79,15 +79,15 @@ fn a_verification_continues_in_each_of_its_stages() {
 #[test(slow, needs(Kernel, Python))]
 fn data_that_expires_while_a_run_idles_is_not_blamed() {
     let home = store("expires", "keys: 2\nclients: 2\nfaults: [pause: {}]");
-    let ended = home.uncached("run w.yaml --exact --seed 1 -n auto --no-shrink", &[]).code(2);
-    assert!(ended.words().contains("after a while, even without a fault"), "{ended}");
+    let ended = home.uncached("run w.yaml --exact --seed 1 -n auto --no-shrink", &[]).code(0);
+    assert!(ended.words().contains("warning[limit-found] data lasted"), "{ended}");
 }
 
 #[test(slow, needs(Kernel, Python))]
 fn data_that_expires_while_a_long_run_is_busy_is_not_blamed() {
     let home = store("ages", "clients: 2\nfaults: [pause: {}]");
-    let ended = home.uncached("run w.yaml --exact --seed 1 -n 4 --no-shrink", &[]).code(2);
-    assert!(ended.words().contains("after a while, even without a fault"), "{ended}");
+    let ended = home.uncached("run w.yaml --exact --seed 1 -n 4 --no-shrink", &[]).code(0);
+    assert!(ended.words().contains("warning[limit-found] data lasted"), "{ended}");
 }
 
 #[test(slow, needs(Kernel, Python))]

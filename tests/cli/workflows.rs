@@ -80,7 +80,7 @@ fn the_nightly_workflow_runs() {
     // Violations fail the jobs of the shards, not the merge.
     let ended = shell(&home, merge, &[]).code(0);
     assert!(ended.out.contains("12 runs"), "{ended}");
-    for file in ["reports", "junit.xml", "workloads/regressions.jsonl"] {
+    for file in ["reports", "junit.xml", "state/index.html", "workloads/regressions.jsonl"] {
         assert!(home.path().join(file).exists(), "{file}: {ended}");
     }
 }
@@ -112,7 +112,7 @@ fn the_action_installs_a_release_and_runs_a_campaign() {
     let action = fs::read_to_string(repository("action.yml")).expect("the action");
     let action: Action = serde_saphyr::from_str(&action).expect("an action");
     let steps: Vec<String> = action.runs.steps.into_iter().filter_map(|step| step.run).collect();
-    let [install, allow, run] = &steps[..] else { panic!("three steps: {steps:?}") };
+    let [install, allow, state, run] = &steps[..] else { panic!("four steps: {steps:?}") };
     assert!(allow.starts_with("sudo sysctl "), "{allow}");
     let folder = home.path().display();
     let path = std::env::var("PATH").unwrap_or_default();
@@ -135,7 +135,15 @@ fn the_action_installs_a_release_and_runs_a_campaign() {
         ["latest/download", "download/v1.2.3", concat!("download/v", env!("CARGO_PKG_VERSION"))];
     assert_eq!(urls, paths.map(|path| format!("{releases}/{path}/{name}\n")).concat());
 
+    for (event, flag) in [("schedule", "--state"), ("pull_request", "--read-state")] {
+        let env = [("NAME", "main w.yaml"), ("GITHUB_EVENT_NAME", event), ("GITHUB_OUTPUT", event)];
+        shell(&home, state, &env).code(0);
+        let output = home.read(event);
+        assert!(output.starts_with("key=chaos-state-"), "{output}");
+        assert!(output.ends_with(&format!("\nflag={flag}\n")), "{output}");
+    }
     run_the_action(&home, run);
+    assert!(home.path().join("temp/key/chaos-state.json").is_file());
 }
 
 fn run_the_action(home: &Home, step: &str) {
@@ -147,6 +155,8 @@ fn run_the_action(home: &Home, step: &str) {
         ("WORKLOAD", "w.yaml"),
         ("ARGS", "--sim \\\n --seed 1 -n 12 --no-shrink\n--out \"my \\\"$(pwd)\" --junit 'a b'"),
         ("RUNNER_TEMP", "temp"),
+        ("STATE_FLAG", "--state"),
+        ("STATE_KEY", "key"),
         ("GITHUB_ACTIONS", "true"),
     ];
     let ended = shell(home, step, &env).code(1);
@@ -166,7 +176,8 @@ fn run_the_action(home: &Home, step: &str) {
 fn a_cancelled_step_of_the_action_reports_its_runs() {
     let home = Home::with("target: raft\nnodes: 3");
     let action = fs::read_to_string(repository("action.yml")).unwrap();
-    let (_, step) = action.rsplit_once("run: |").unwrap();
+    let action: Action = serde_saphyr::from_str(&action).unwrap();
+    let step = &action.runs.steps.into_iter().rev().find_map(|step| step.run).unwrap();
     let path =
         format!("{}:{}", program().parent().unwrap().display(), std::env::var("PATH").unwrap());
     let mut bash = Command::new("bash");
@@ -219,6 +230,7 @@ fn no_action_needs_node_20() {
     let oldest = BTreeMap::from([
         ("actions/cache", 5),
         ("actions/cache/restore", 5),
+        ("actions/cache/save", 5),
         ("actions/checkout", 5),
         ("actions/download-artifact", 7),
         ("actions/upload-artifact", 6),

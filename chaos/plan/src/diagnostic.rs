@@ -4,6 +4,7 @@
 //! workloads name their codes, so neither a code nor a field may be renamed. Messages may change freely.
 
 use crate::allowed_loss::AllowedLoss;
+use crate::limit::Limit;
 use crate::property::Property;
 use crate::quantities::{count, span};
 use crate::stage::Stage;
@@ -96,19 +97,16 @@ pub struct Code {
 }
 
 /// The key that avoids or declares a refusal with this HTTP status.
-fn key_for_refusal(status: Option<u16>) -> String {
-    const QUOTA: &str = "For a quota, raise it, or set a `rate` that stays below it";
-    const LOGIN: &str = "For an expired session, add `login: true` to the steps of `setup` that log in, or let it last an hour";
+fn key_for_refusal(status: Option<u16>) -> &'static str {
     match status {
-        Some(300..400 | 401) => LOGIN.to_owned(),
-        Some(429 | 500..) => QUOTA.to_owned(),
-        Some(403) => format!("{LOGIN}. {QUOTA}"),
-        Some(status @ 400..) => format!(
-            "If that is right, as for a full cart, add `refused: [{status}]` to the client. {QUOTA}. {LOGIN}"
-        ),
-        _ => format!(
-            "If that is right, as for a full cart, list its reason in `refusals`. {QUOTA}. {LOGIN}"
-        ),
+        Some(300..=399 | 401 | 403) => {
+            "For an expired session, add `login: true` to the steps of `setup` that log in, or let it last an hour"
+        }
+        Some(429 | 500..) => "For a quota, raise it",
+        Some(_) => {
+            "If that is right, as for a full cart, add its status to `refused` of the client"
+        }
+        None => "If that is right, as for a full cart, list its reason in `refusals`",
     }
 }
 
@@ -236,7 +234,7 @@ diagnostics! {
     => ("the suite made no connection to the project, so it cannot notice a fault"),
     fix: "Make the suite use `localhost` and a port that the project publishes";
 
-    /// An operation was refused after the faults, and also in the same run without faults.
+    /// An operation was refused after the faults, and also in the same run without faults. Fewer operations did not help, or a login may have expired.
     Unknown "refused-without-faults" RefusedWithoutFaults { operation: String, status: Option<u16> }
     => ("`{operation}` is refused at the end of a run without faults too. {}", key_for_refusal(*status)),
     fix: "If the server should not refuse it, that is a bug";
@@ -245,6 +243,11 @@ diagnostics! {
     Unknown "never-joined" NeverJoined { nodes: Vec<String> }
     => ("the cluster never formed: {} served nothing, and had no traffic with other nodes", listed(nodes)),
     fix: "Check the peer addresses. Let nodes retry until they have joined, or start them in order with `first_boot`. If they only start late, add `ready`";
+
+    /// A run exceeded a lifetime, a quota or a rate limit of your system, and passed when it was repeated with less.
+    Warning "limit-found" LimitFound { limit: Limit }
+    => ("{limit}"),
+    fix: "If your system has that limit by design, add `limit-found` to `allow_warnings`. Otherwise it is a bug, such as a leak";
 
     /// Too many operations had an unknown outcome to check `transfers` or `lock-liveness`.
     Warning "outcomes-unknown" OutcomesUnknown { property: Property }
@@ -436,7 +439,7 @@ diagnostics! {
     Warning "fix-unverified" FixUnverified { failure: String, reason: String, #[serde(default)] is_untested: bool }
     => ("the fix of `{failure}` is not {}: {reason}", if *is_untested { "tested" } else { "verified" }),
     fix: "Restore what is missing (that test, operation or fault), or raise `--budget`. \
-          If the failure no longer applies, delete it from regressions.jsonl";
+          If the failure no longer applies, delete it from regressions.jsonl and from the state";
 
     /// `chaos replay --verify` tried no new runs, because the counterexample is outside its campaign's folder.
     Warning "no-new-runs" NoNewRuns
@@ -666,6 +669,17 @@ impl Diagnostic {
             self,
             Diagnostic::FaultNeverInjected { has_failed: true, .. }
                 | Diagnostic::FixUnverified { is_untested: true, .. }
+        )
+    }
+
+    /// Whether it is about something that the search has yet to reach. It is only a note while situations are left.
+    pub fn is_unreached(&self) -> bool {
+        matches!(
+            self,
+            Diagnostic::NoDrill
+                | Diagnostic::NoFailover
+                | Diagnostic::NoRestart
+                | Diagnostic::FaultNeverInjected { attempts: 0, .. }
         )
     }
 

@@ -10,6 +10,7 @@ pub mod diagnostic;
 pub mod facts;
 pub mod faults;
 pub mod interrupt;
+pub mod limit;
 mod names;
 pub mod plan;
 pub mod property;

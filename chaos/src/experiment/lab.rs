@@ -61,8 +61,12 @@ pub enum Purpose {
     AfterJobs,
     /// A repetition because the host stalled during the run. The scheduler runs few other trials at the same time.
     AfterStall,
-    /// A repetition with the fewest health-check requests, because the usual number may have used up a quota.
-    FewerProbes,
+    /// A repetition with younger data or fewer operations, because the run exceeded a lifetime or a quota.
+    Less,
+    /// A burst, a lighter load or a wait of hours, to see whether a refusal is the ban of a rate limiter.
+    Ban,
+    /// A repetition in which an operation must succeed, because only the faults have brought its declared refusal.
+    NeedsSuccess,
     /// A repetition with the full wait for recovery, because the run had a shortened wait and its failure is not a known one.
     WholeWait,
     /// A boot with another seed, because a node exited during the first boot.

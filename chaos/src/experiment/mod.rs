@@ -8,7 +8,8 @@
 //! | Is a cluster that stopped serving slow to fail over, or stuck? | `drill` |
 //! | Is the system as fast as before the faults? | `throughput` |
 //! | Does output buffering hide a forbidden log line? | `terminal` |
-//! | Is a verdict unknown only because of a stall, a quota or a failed boot? | `repetition` |
+//! | Is a verdict unknown only because of a stall or a failed boot? | `repetition` |
+//! | Has the run exceeded a lifetime, a quota or a rate limit? | `limits` |
 //! | Which faults does a failure need? | [`needs`] |
 //! | Is a failure a known finding that the workload accepts? | `acceptance` |
 //! | Does a timeout only repeat a known finding? | `known` |
@@ -35,6 +36,7 @@ pub mod growth;
 mod jobs;
 mod known;
 mod lab;
+pub(crate) mod limits;
 pub mod measurement;
 mod needed_faults;
 pub mod needs;

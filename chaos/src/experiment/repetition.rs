@@ -1,5 +1,4 @@
-//! Repeats a run whose verdict is in doubt because the host stalled, chaos's own requests used up a quota, chaos advanced the wall
-//! clock, or the boot failed.
+//! Repeats a run whose verdict is in doubt because the host stalled, chaos advanced the wall clock, or the boot failed.
 //!
 //! Such a run has no definite violation that a passing repetition could hide. The repetition's verdict replaces the run's, and the
 //! first execution is kept as a trial.
@@ -116,22 +115,6 @@ fn unknown_properties(run: &Case) -> Vec<Property> {
     unknown.map(|outcome| outcome.property).collect()
 }
 
-/// The run's plan with the fewest health-check requests, if its verdict is unknown and they may have used up a quota.
-pub(super) fn with_fewer_probes(run: &Case) -> Option<Plan> {
-    let baseline = &run.plan.baseline;
-    let probes = baseline.operations.len() * baseline.streak as usize
-        + 3 * usize::from(baseline.concurrency.unwrap_or(0));
-    if run.status() != Status::Unknown || run.plan.operations().count() >= probes {
-        return None;
-    }
-    let ready = run.execution.phases.ready?;
-    let has_error =
-        run.execution.history.iter().any(|event| event.time.0 >= ready.0 && event.error.is_some());
-    let mut plan = run.plan.clone();
-    (plan.baseline.streak, plan.baseline.concurrency) = (0, None);
-    has_error.then_some(plan)
-}
-
 /// Resolves a run in which a node exited during the first boot. If the node starts in a boot with another seed, its exit was a
 /// crash. If it always exits, the workload describes it wrongly, and the verdict stays unknown.
 pub(super) async fn after_boot(lab: &Lab, mut run: Case) -> Case {
@@ -177,6 +160,34 @@ pub(super) async fn after_startup_faults(lab: &Lab, run: Case) -> Case {
     }
     let reason = "a node fails after a fault in the first boot, and the control without that fault is inconclusive";
     run.doubting(&[Property::RECOVERY], reason, &lab.context.accepted)
+}
+
+/// A run with a fault before the first write has no baseline, so it cannot tell a broken store from a wrong description. If it is
+/// unknown, it is repeated, and must pass the baseline of a boot without faults.
+pub(super) async fn after_empty_start(lab: &Lab, run: Case) -> Case {
+    let Plan { schedule, load, oracle, baseline, .. } = &run.plan;
+    if run.status() != Status::Unknown
+        || !schedule.start.is_empty
+        || !oracle.checks.contains(&Property::RECOVERY)
+        || !baseline.required.is_empty()
+    {
+        return run;
+    }
+    let mut plan = run.plan.clone();
+    plan.baseline.operations = load.write.iter().chain([&load.read]).cloned().collect();
+    plan.baseline.concurrency = None;
+    let mut control =
+        on_behalf_of(&run.plan, "control", only_boot(&plan, vec![Property::RECOVERY]));
+    control.schedule.start.is_empty = false;
+    let clean = lab.execute(Purpose::Control, control).await;
+    let clean = clean.filter(|clean| clean.status() == Status::Valid);
+    let Some((_, samples)) =
+        clean.as_ref().and_then(|clean| Samples::of(&clean.execution, Stage::Operations))
+    else {
+        return run;
+    };
+    plan.baseline.required = samples.before;
+    lab.repeat(Purpose::CleanBaseline, &run, plan).await.unwrap_or(run)
 }
 
 pub(super) fn only_boot(plan: &Plan, checks: Vec<Property>) -> Plan {

@@ -1,6 +1,8 @@
 //! Derives plans with the same operations and faults but another schedule. Experiments, shrinking and `chaos why` all use this
 //! module, and differ only in the point from which the schedule diverges.
 
+use crate::facts::Recorded;
+use crate::facts::notes::EPISODE;
 use crate::plan::{Dimension, Keep, Lineage, Machine, Moment, Noise, Plan};
 use chaos_node::{Nanos, Rng};
 
@@ -92,4 +94,10 @@ pub(crate) fn until(plan: &Plan, duration: Nanos) -> Plan {
     }
     plan.end_faults_at(duration);
     plan
+}
+
+/// The number of episodes of a script that had begun at `seen`, or else in all.
+pub(crate) fn episodes_begun(execution: &Recorded, seen: Option<Nanos>) -> usize {
+    let marks = execution.trace.iter().filter(|traced| traced.observation.event() == EPISODE);
+    marks.filter(|mark| seen.is_none_or(|seen| mark.time <= seen)).count()
 }

@@ -3,8 +3,9 @@
 //! A passing trial never clears a violation, and a trial with a new failure fails the run. So the record of a run has its whole
 //! result, and shards, `--resume` and `--fail-fast` need to know nothing about trials.
 
-use super::excuses::{awaited, settle};
+use super::excuses::{Settled, awaited, settle};
 use super::lab::{Lab, Purpose};
+use super::limits::settle_within;
 use super::repetition;
 use super::verification::{Claim, Verification, verify};
 use crate::check::{Property, Status};
@@ -34,13 +35,12 @@ pub async fn examine(lab: Lab, run: Case, claim: Option<Claim>) -> Examined {
     let (run, repeated) = repetition::after_stall(&lab, run).await;
     let run = repetition::after_boot(&lab, run).await;
     let run = repetition::after_startup_faults(&lab, run).await;
-    let (mut case, mut diagnostics) = settle(&lab, run).await;
-    if !lab.spent().is_repetition
-        && let Some(plan) = repetition::with_fewer_probes(&case)
-        && let Some(repetition) = lab.repeat(Purpose::FewerProbes, &case, plan).await
-    {
-        (case, diagnostics) = settle(&lab, repetition).await;
-    }
+    let run = repetition::after_empty_start(&lab, run).await;
+    // A counterexample that passes only with less shows no fix.
+    let Settled { mut case, mut diagnostics, .. } = match claim {
+        Some(_) => settle(&lab, run).await,
+        None => settle_within(&lab, run).await,
+    };
     diagnostics.extend(repeated);
     let (mut verification, mut failed) = (None, Vec::new());
     if let Some(claim) = claim.filter(|claim| claim.survives(&case)) {
@@ -66,7 +66,8 @@ pub async fn examine(lab: Lab, run: Case, claim: Option<Claim>) -> Examined {
             Purpose::Run
             | Purpose::AfterJobs
             | Purpose::WholeWait
-            | Purpose::FewerProbes
+            | Purpose::Less
+            | Purpose::NeedsSuccess
             | Purpose::CleanBaseline
             | Purpose::Expiry => continue,
             Purpose::Control => {
@@ -83,7 +84,7 @@ pub async fn examine(lab: Lab, run: Case, claim: Option<Claim>) -> Examined {
         if case.is_new(accepted) {
             break;
         }
-        let (trial, more) = settle(&lab, trial).await;
+        let Settled { case: trial, diagnostics: more, .. } = settle_within(&lab, trial).await;
         if severity(&lab, &trial) > severity(&lab, &case) {
             lab.supersede(&case, &trial);
             diagnostics.extend(more);

@@ -8,8 +8,9 @@
 //! 5. The [new runs](Claim::judge_new_run) of the surrounding campaign pass.
 
 use super::budget::{Cost, WorkBudget};
-use super::excuses::{settle, without_faults};
+use super::excuses::{Settled, settle, without_faults};
 use super::lab::{Lab, Purpose};
+use super::limits::settle_within;
 use super::measurement::{MAX_INCONCLUSIVE, TrialResult};
 use super::needed_faults::NeededFaults;
 use super::rate::{MAX_PASSES, MIN_PASSES, Rate};
@@ -534,7 +535,9 @@ impl Verifier<'_> {
             let plan = on_behalf_of(&self.run.plan, "new I/O points", plan);
             let Some(trial) = self.lab.execute(Purpose::NewRun, plan).await else { return };
             work.charge(Cost::of(&trial.plan, &trial.execution));
-            if let Some(has_failed) = self.judge_other(trial, &mut Vec::new()).await {
+            if let Some(has_failed) =
+                self.judge_other(Purpose::NewRun, trial, &mut Vec::new()).await
+            {
                 self.result.at_new_points.count(has_failed);
             }
         }
@@ -547,8 +550,17 @@ impl Verifier<'_> {
     }
 
     /// Like `judge`, for a run with other faults. It first filters out false positives and accepted findings.
-    async fn judge_other(&mut self, trial: Case, accepted: &mut Vec<Id>) -> Option<bool> {
-        let (trial, doubts) = settle(self.lab, trial).await;
+    async fn judge_other(
+        &mut self,
+        purpose: Purpose,
+        trial: Case,
+        accepted: &mut Vec<Id>,
+    ) -> Option<bool> {
+        let Settled { case: trial, diagnostics: doubts, .. } = match purpose {
+            // A plan that failed before shows no fix if it passes only with less.
+            Purpose::OriginalPlan => settle(self.lab, trial).await,
+            _ => settle_within(self.lab, trial).await,
+        };
         self.result.missing = unproven_acceptance(&doubts);
         let own = trial.failures.iter().filter(|failure| failure.is_accepted);
         accepted.extend(own.map(|failure| failure.id.clone()));
@@ -572,7 +584,7 @@ impl Verifier<'_> {
         while self.is_open()
             && let Some((_, trial)) = trials.next().await
         {
-            if let Some(has_failed) = self.judge_other(trial, &mut accepted).await {
+            if let Some(has_failed) = self.judge_other(purpose, trial, &mut accepted).await {
                 rate.count(has_failed);
             }
         }

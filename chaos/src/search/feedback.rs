@@ -2,16 +2,19 @@
 
 use super::scripts::actions::CLOSING_CRASH;
 use super::state::State;
-use super::{LIST, SWEEP};
+use super::{LIST, REFERENCE, Reference, SWEEP};
 use crate::check::{Status, foremost};
 use crate::client::padding;
-use crate::experiment::{Spent, backlog_pace};
+use crate::diagnostic::Diagnostic;
+use crate::experiment::vary::episodes_begun;
+use crate::experiment::{Examined, Spent, backlog_pace};
 use crate::facts::Recorded;
 use crate::facts::machine_log::{Feature, MachineLog, Sighting};
 use crate::facts::notes::EPISODE;
 use crate::facts::notes::{AssertionKind, Note};
 use crate::faults::{before_drill, outage, partition};
 use crate::finding::{Case, Id};
+use crate::limit::Limit;
 use crate::plan::Plan;
 use crate::plan::script::Act;
 use crate::world::WorldKind;
@@ -99,6 +102,11 @@ pub struct Progress {
     pub(super) outage: Nanos,
     /// The time from the end of the faults to the end of the run, if the run is valid.
     pub(super) recovery: Nanos,
+    /// The limits of the system that the run exceeded. The other fields then describe its repetition with less.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) limits: Vec<Limit>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub reference: Option<Reference>,
 }
 
 impl Progress {
@@ -115,6 +123,7 @@ impl Progress {
             Some(LIST | SWEEP) if !is_ambiguous => {
                 self.failed_in = self.entries.iter().take(self.episodes.len()).next_back().cloned();
             }
+            Some(REFERENCE) => self.reference = Some(Reference::of(plan, execution)),
             Some(SWEEP) if seen.is_some() && plan.exact.boot.is_some() => self.episodes.clear(),
             _ => {}
         }
@@ -130,6 +139,18 @@ impl Progress {
             .phases
             .healed
             .map_or(Nanos::ZERO, |healed| execution.phases.end.saturating_sub(healed));
+    }
+
+    /// Measures the repetition with less instead of the run, if the run has exceeded a limit of the system.
+    pub fn limited(&mut self, Examined { case, diagnostics, .. }: &Examined) {
+        for diagnostic in diagnostics {
+            if let Diagnostic::LimitFound { limit } = diagnostic {
+                self.limits.push(limit.clone());
+            }
+        }
+        if !self.limits.is_empty() {
+            self.measure(case);
+        }
     }
 
     /// Records the final verdict of the run, after controls and other re-executions.
@@ -175,12 +196,6 @@ fn episodes(plan: &Plan, execution: &Recorded, seen: Option<Nanos>) -> Vec<bool>
         });
     }
     episodes
-}
-
-/// The number of episodes (sections of the script) that had begun at `seen`, the time of the violation.
-pub(crate) fn episodes_begun(execution: &Recorded, seen: Option<Nanos>) -> usize {
-    let marks = execution.trace.iter().filter(|traced| traced.observation.event() == EPISODE);
-    marks.filter(|mark| seen.is_none_or(|seen| mark.time <= seen)).count()
 }
 
 /// Estimates a run's cost as its milliseconds in real time. All simulated runs get the same cost.

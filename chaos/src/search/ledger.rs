@@ -1,8 +1,9 @@
 //! The to-do list of a campaign: each fault scenario to try, and its status. The summary and `-n auto` read this list.
 
+use super::memory::{Attempt, Reach};
 use crate::diagnostic::Diagnostic;
 use chaos_node::Nanos;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The size of an entry that needs a whole run to itself. Eight entries of size 1 share a run.
 pub(super) const RUN: u64 = 8;
@@ -16,10 +17,18 @@ pub(super) enum Status {
     Running,
     Tried,
     Missed,
+    /// An earlier night has attempted the entry, so it waits until all that were attempted longer ago are done.
+    Deferred,
+    /// The entry belongs to another shard, or exceeds a limit of the system.
+    Excluded,
 }
 
 pub(super) struct Entry {
     pub name: String,
+    /// The number of earlier entries with the same name.
+    pub number: u64,
+    /// The last attempt of an earlier night.
+    pub earlier: Option<Attempt>,
     pub status: Status,
     /// Whether an earlier run was to try this entry, but did not inject its fault as planned.
     pub was_missed: bool,
@@ -28,9 +37,17 @@ pub(super) struct Entry {
     size: u64,
 }
 
+impl Entry {
+    pub fn is_optional(&self) -> bool {
+        self.size == 0
+    }
+}
+
 #[derive(Default)]
 pub(super) struct Ledger {
     entries: Vec<Entry>,
+    /// The attempts of earlier nights, by the keys of their entries.
+    pub attempts: BTreeMap<String, Attempt>,
     /// What the workload, the mode or the program rules out, with the reasons.
     pub excluded: Vec<String>,
     /// The most writes and megabytes, and the longest outage and idle time, of any run with a verdict.
@@ -48,11 +65,60 @@ impl std::ops::Index<EntryId> for Ledger {
     }
 }
 
+/// Identifies an entry from one campaign to the next.
+fn key(name: &str, number: u64) -> String {
+    if number == 0 { name.to_owned() } else { format!("{name} ({})", number + 1) }
+}
+
 impl Ledger {
     pub fn add(&mut self, generator: &'static str, name: String, size: u64) -> EntryId {
-        let status = Status::Pending;
-        self.entries.push(Entry { name, status, was_missed: false, generator, size });
+        let number = self.entries.iter().filter(|entry| entry.name == name).count() as u64;
+        let earlier = self.attempts.get(&key(&name, number)).copied();
+        let status = if earlier.is_some() { Status::Deferred } else { Status::Pending };
+        self.entries.push(Entry {
+            name,
+            number,
+            earlier,
+            status,
+            was_missed: false,
+            generator,
+            size,
+        });
         EntryId(self.entries.len() - 1)
+    }
+
+    /// Once no entry is pending, makes those pending that were attempted longest ago.
+    pub fn refill(&mut self) {
+        if self.runs(Status::Pending) > 0 {
+            return;
+        }
+        let night = |entry: &Entry| entry.earlier.map(|attempt| attempt.night);
+        let deferred = self.entries.iter_mut().filter(|entry| entry.status == Status::Deferred);
+        let deferred = Vec::from_iter(deferred);
+        let oldest = deferred.iter().map(|entry| night(entry)).min();
+        for entry in deferred.into_iter().filter(|entry| Some(night(entry)) == oldest) {
+            entry.status = Status::Pending;
+        }
+    }
+
+    /// About how many runs the entries take that have not been attempted.
+    pub fn runs_left(&self) -> u64 {
+        self.runs(Status::Pending) + self.runs(Status::Deferred)
+    }
+
+    /// The entries that `-n auto` tries.
+    fn needed(&self) -> impl Iterator<Item = &Entry> {
+        self.entries.iter().filter(|entry| entry.size > 0 && entry.status != Status::Excluded)
+    }
+
+    /// How far this campaign has come with each needed entry, by its key.
+    pub fn reach(&self) -> BTreeMap<String, Reach> {
+        let reach = |entry: &Entry| match entry.status {
+            Status::Tried => Reach::Tried,
+            Status::Missed => Reach::Missed,
+            _ => Reach::Left,
+        };
+        self.needed().map(|entry| (key(&entry.name, entry.number), reach(entry))).collect()
     }
 
     pub fn is_pending(&self, id: EntryId) -> bool {
@@ -89,15 +155,14 @@ impl Ledger {
     }
 
     pub fn summary(&self) -> Vec<Diagnostic> {
-        let needed = || self.entries.iter().filter(|entry| entry.size > 0);
-        let untried = || needed().filter(|entry| entry.status != Status::Tried);
-        let total = needed().count() as u64;
+        let untried = || self.needed().filter(|entry| entry.status != Status::Tried);
+        let total = self.needed().count() as u64;
         let tried = total - untried().count() as u64;
         let mut generators = BTreeSet::new();
         let firsts = untried().filter(|entry| generators.insert(entry.generator));
         let examples = firsts.take(3).map(|entry| entry.name.clone()).collect();
         let mut summary = Vec::new();
-        match self.runs(Status::Pending) + self.runs(Status::Running) {
+        match self.runs_left() + self.runs(Status::Running) {
             _ if total == 0 => {}
             0 => summary.push(Diagnostic::SituationsTried { tried, total, examples }),
             runs => summary.push(Diagnostic::SituationsLeft { tried, total, runs, examples }),

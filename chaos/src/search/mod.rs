@@ -14,6 +14,7 @@ mod generators;
 mod ledger;
 mod limits;
 mod listed;
+mod memory;
 mod new_points;
 mod schedule;
 mod scripts;
@@ -22,9 +23,10 @@ mod state;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use feedback::episodes_begun;
 pub use feedback::{Progress, RunResult, feedback};
+pub use generators::reference::{NAME as REFERENCE, ROUNDS as REFERENCE_ROUNDS, Reference};
 pub use generators::situations::{NAME as LIST, SWEEP, sweep_length};
+pub use memory::{Listing, Memory};
 pub use new_points::PointsBefore;
 pub(crate) use scripts::simulated as simulated_scripts;
 
@@ -32,10 +34,10 @@ use crate::diagnostic::Diagnostic;
 use crate::experiment::Probe;
 use crate::faults::slow_link;
 use crate::plan::{Disks, Lineage, Plan};
-use crate::workload::Workload;
+use crate::workload::{Workload, draw};
 use crate::world::WorldKind;
 use chaos_node::Nanos;
-use generators::{Finished, Proposal, random};
+use generators::{Finished, Proposal, random, reference};
 use ledger::{EntryId, Status};
 use schedule::{Charge, Schedule};
 use situation::Data;
@@ -74,10 +76,12 @@ pub struct Scope {
     pub is_auto: bool,
     /// Whether the search also tries each fault with other loads, timings and data sizes, and at I/O points.
     pub has_list: bool,
+    /// The campaign's first seed, which decides where the search continues after the sweep.
+    pub seed: u64,
 }
 
 impl Scope {
-    pub const WHOLE: Scope = Scope { shard: 0, shards: 1, is_auto: false, has_list: true };
+    pub const WHOLE: Scope = Scope { shard: 0, shards: 1, is_auto: false, has_list: true, seed: 0 };
 }
 
 /// The kinds of fault that the search injects besides the default faults, which seeds sample.
@@ -121,7 +125,22 @@ struct Running {
 
 impl Search {
     pub fn new(workload: &Workload, world: WorldKind, scope: Scope) -> Search {
+        Search::begin(State::new(workload, world, scope))
+    }
+
+    /// A search that begins with what earlier nights have never attempted, and goes on with what they attempted longest ago.
+    pub fn continuing(
+        workload: &Workload,
+        world: WorldKind,
+        scope: Scope,
+        memory: &Memory,
+    ) -> Search {
         let mut state = State::new(workload, world, scope);
+        state.recall(memory);
+        Search::begin(state)
+    }
+
+    fn begin(mut state: State) -> Search {
         let schedule = Schedule(generators::open(&mut state));
         Search::with(state, schedule)
     }
@@ -171,6 +190,7 @@ impl Search {
             self.fold(self.folded, result);
             self.folded += 1;
         }
+        self.state.ledger.refill();
         true
     }
 
@@ -181,21 +201,30 @@ impl Search {
 
     /// An estimate of the number of runs that `-n auto` still executes from this index on.
     pub fn runs_left(&self, index: u64) -> u64 {
-        self.state.ledger.runs(Status::Pending).max(MIN_RUNS.saturating_sub(index))
+        self.state.ledger.runs_left().max(MIN_RUNS.saturating_sub(index))
     }
 
     /// The plan for a slot, or `None` if it is to be sampled from the slot's seed. The slot must [be ready](Search::is_ready).
     pub fn propose(&mut self, Slot { index, seed }: Slot) -> Option<Plan> {
         let state = &self.state;
         // The first run has the plan of its seed, so that `--seed 7 -n 1` repeats that run of any campaign.
-        let is_open = state.world != WorldKind::Sim || SIMULATED.contains(&index);
+        let is_reference = index == reference::INDEX && state.has_reference();
+        let is_open = state.world != WorldKind::Sim || SIMULATED.contains(&index) || is_reference;
+        let follows_list = (state.scope.is_auto && index >= MIN_RUNS)
+            || (state.has_memory && state.ledger.runs(Status::Pending) > 0);
         let is_eligible = |generator: &str| match index {
+            _ if is_reference => generator == REFERENCE,
             _ if index == 0 || !is_open => generator == random::NAME,
-            MIN_RUNS.. if state.scope.is_auto => state.ledger.next(generator).is_some(),
-            _ => true,
+            _ => !follows_list || state.ledger.next(generator).is_some(),
         };
         let (proposal, charge) = self.schedule.propose(state, seed, is_eligible)?;
-        let Proposal { plan, strategy, parent, mut tries, data } = proposal;
+        let Proposal { mut plan, strategy, parent, mut tries, data } = proposal;
+        // A child replays its parent, which was within the limits already.
+        if parent.is_none() && state.bounds().next().is_some() {
+            let is_sampled = plan.is_none() && charge.generator == random::NAME;
+            plan = plan.or_else(|| is_sampled.then(|| draw::plan(&state.workload, seed)));
+            plan = plan.map(|plan| state.within_limits(plan));
+        }
         if !self.observes && is_open {
             self.schedule.settle(charge, feedback::estimate(state, plan.as_ref()));
         }
@@ -248,6 +277,7 @@ impl Search {
         let ledger = &mut self.state.ledger;
         for (place, &id) in tries.iter().enumerate() {
             match progress.episodes.get(place) {
+                _ if ledger[id].status == Status::Excluded => {}
                 Some(true) => ledger.set(id, Status::Tried),
                 _ if !self.observes => ledger.set(id, Status::Missed),
                 // The run ended before it got to this entry's fault, so the entry was never attempted.
@@ -258,6 +288,7 @@ impl Search {
         ledger.writes = ledger.writes.max(progress.writes);
         ledger.outage = ledger.outage.max(progress.outage);
         match (data, &progress.episodes[..]) {
+            _ if !progress.limits.is_empty() => {}
             (Data::Aged(idle), [true, ..]) => ledger.idle = ledger.idle.max(idle),
             (Data::Megabytes(count), [true, ..]) => ledger.megabytes = ledger.megabytes.max(count),
             _ => {}
@@ -281,6 +312,9 @@ impl Search {
                 self.probed.push(probe.clone());
             }
         }
+        for limit in &progress.limits {
+            self.state.add_limit(limit);
+        }
         let State { workload, ledger, value_size, .. } = &mut self.state;
         *value_size = value_size.or(progress.value_size);
         ledger.excluded.extend(progress.value_size.and_then(limits::of_values));
@@ -291,11 +325,15 @@ impl Search {
         }
     }
 
-    /// Ends the search, and reports which fault scenarios were tried, which are left, and which were ruled out.
-    pub fn conclude(mut self) -> Vec<Diagnostic> {
+    /// Ends the search. Returns diagnostics on which fault scenarios were tried, which are left and which were ruled out, and the list.
+    pub fn conclude(mut self) -> (Vec<Diagnostic>, Listing) {
         for (index, result) in std::mem::take(&mut self.results) {
             self.fold(index, result);
         }
-        self.state.ledger.summary()
+        let State { ledger, mut discoveries, .. } = self.state;
+        // A point that no attempt has reached is probably gone from the program.
+        discoveries.retain(|(_, ids)| ids.iter().any(|id| ledger[*id].status != Status::Missed));
+        let points = discoveries.into_iter().map(|(discovery, _)| discovery).collect();
+        (ledger.summary(), Listing { entries: ledger.reach(), points })
     }
 }

@@ -50,7 +50,7 @@ impl KnownPoints for PointsBefore {
         if !points::applies(&state) {
             return None;
         }
-        let schedule = Schedule(vec![points::open(&state)?]);
+        let schedule = Schedule(vec![points::open(&mut state)?]);
         Some(Box::new(NewPoints {
             search: Search::with(state, schedule),
             known: self.reached.iter().map(key).collect(),

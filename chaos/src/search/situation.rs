@@ -13,6 +13,7 @@ use crate::network::Ppm;
 use crate::plan::{self, IoPoint, Plan, PlannedFault};
 use crate::workload::{MOST_OPERATIONS, draw};
 use chaos_node::{Nanos, NodeId, Rng};
+use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Victim {
@@ -55,7 +56,8 @@ pub(super) enum Load {
 }
 
 /// The data that the system holds before the fault. The variant that is cheapest to set up comes first.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
 pub(super) enum Data {
     #[default]
     Tiny,

@@ -1,11 +1,15 @@
 //! The state that all plan generators of a workload share.
 
 use super::actions::{self, Action};
-use super::ledger::{Ledger, RUN};
+use super::ledger::{EntryId, Ledger, RUN, Status};
 use super::listed::{self, ListedFault};
+use super::memory::{Discovery, Memory};
 use super::{Scope, limits};
+use crate::experiment::limits::Amount;
 use crate::facts::machine_log::{Feature, Sighting};
 use crate::faults::Source;
+use crate::limit::Limit;
+use crate::plan::Plan;
 use crate::workload::Workload;
 use crate::world::WorldKind;
 use chaos_node::{NodeId, Rng};
@@ -31,6 +35,14 @@ pub(super) struct State {
     pub value_size: Option<u32>,
     /// The I/O points and assertions reached so far, each with its highest count in any one run.
     pub reached: BTreeMap<Key, u64>,
+    /// The tightest limit of each kind that runs have exceeded.
+    limits: Vec<Limit>,
+    /// Whether the campaign continues the search of earlier nights.
+    pub has_memory: bool,
+    /// The I/O points of earlier nights, until they are listed.
+    pub recalled: Vec<Discovery>,
+    /// The listed I/O points, each with its entries.
+    pub discoveries: Vec<(Discovery, Vec<EntryId>)>,
     dealt: u64,
 }
 
@@ -50,8 +62,38 @@ impl State {
             actions,
             value_size,
             reached,
+            limits: Vec::new(),
+            has_memory: false,
+            recalled: Vec::new(),
+            discoveries: Vec::new(),
             dealt,
         }
+    }
+
+    /// Continues the search of earlier nights. It must precede the first entry of the list.
+    pub fn recall(&mut self, memory: &Memory) {
+        (self.has_memory, self.recalled) = (true, memory.points.clone());
+        self.ledger.attempts.clone_from(&memory.attempts);
+    }
+
+    pub fn has_reference(&self) -> bool {
+        self.has_memory && self.scope.shard == 0 && !self.workload.target.is_test()
+    }
+
+    pub fn add_limit(&mut self, limit: &Limit) {
+        match self.limits.iter_mut().find(|known| known.is_same_kind(limit)) {
+            Some(known) => *known = limit.min(known).clone(),
+            None => self.limits.push(limit.clone()),
+        }
+    }
+
+    /// The bounds that keep a run within the system's limits.
+    pub fn bounds(&self) -> impl Iterator<Item = Amount> {
+        self.limits.iter().map(Amount::within)
+    }
+
+    pub fn within_limits(&self, plan: Plan) -> Plan {
+        self.bounds().fold(plan, |plan, bound| bound.fit(plan))
     }
 
     /// Records that a run reached an I/O point or assertion. Returns whether generators may aim faults at it.
@@ -77,8 +119,10 @@ impl State {
             return;
         }
         for _ in 0..count {
-            if self.deal() {
-                self.ledger.add(generator, generator.to_owned(), RUN);
+            // Every shard lists all of these runs, so that each run has the same key in all shards.
+            let id = self.ledger.add(generator, generator.to_owned(), RUN);
+            if !self.deal() {
+                self.ledger.set(id, Status::Excluded);
             }
         }
     }

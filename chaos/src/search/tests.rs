@@ -1,6 +1,6 @@
 //! These campaigns execute nothing: a function makes up the result of each plan.
 
-use super::{Progress, RunResult, SWEEP, Scope, Search, Slot, added_kinds, sweep_length};
+use super::{Memory, Progress, RunResult, SWEEP, Scope, Search, Slot, added_kinds, sweep_length};
 use crate::check::{Status, check};
 use crate::diagnostic::Diagnostic;
 use crate::experiment::{Probe, Spent};
@@ -130,7 +130,7 @@ impl<'a> Campaign<'a> {
 
     fn run(mut self, runs: usize) -> (Vec<Run>, Vec<Diagnostic>) {
         self.execute(runs, 1, &BTreeMap::new());
-        (self.runs, self.search.conclude())
+        (self.runs, self.search.conclude().0)
     }
 
     fn complete(self) -> (Vec<Run>, Vec<Diagnostic>) {
@@ -599,4 +599,42 @@ fn a_rare_point_is_awaited_during_each_action_that_has_reached_it() {
         let is_watched = |pair: &[&Act]| matches!(pair, [Act::Inject { fault, .. }, _, Act::Watch { .. }] if fault.kind() == kind);
         assert!(steps.windows(3).any(is_watched), "{action}");
     }
+}
+
+/// Runs one night of at most `runs` runs, and returns them and the share of the list that all nights have tried.
+fn night(memory: &mut Memory, number: u64, runs: usize) -> (Vec<Run>, (u64, u64)) {
+    let scope = Scope { seed: number, ..Scope::WHOLE };
+    let mut campaign = Campaign::new("nodes: 3", Exact, scope);
+    campaign.search = Search::continuing(&campaign.workload, Exact, scope, memory);
+    campaign.execute(runs, 1, &BTreeMap::new());
+    let listing = campaign.search.conclude().1;
+    let share = listing.share(memory);
+    memory.add(&listing, number);
+    (campaign.runs, share)
+}
+
+#[test]
+fn five_short_nights_try_as_much_as_one_whole_campaign_and_then_begin_again() {
+    let whole = Campaign::new("nodes: 3", Exact, AUTO).complete().0.len();
+    let mut memory = Memory::default();
+    let nights = [1, 2, 3, 4, 5].map(|number| night(&mut memory, number, whole.div_ceil(5)));
+    let (tried_in_all, total) = nights[4].1;
+    assert!(tried_in_all * 10 >= total * 9, "{tried_in_all} of {total} in {whole} runs");
+    let first = tried(&nights[0].0)[0];
+    assert!(!nights[1..4].iter().any(|(runs, _)| tried(runs).contains(&first)), "{first}");
+    let later = [6, 7].map(|number| night(&mut memory, number, whole.div_ceil(5)).0).concat();
+    assert!(tried(&later).contains(&first), "{first}");
+}
+
+#[test]
+fn without_a_state_seeds_share_the_sweep_and_then_part() {
+    let [one, other] = [1, 2].map(|seed| {
+        let (runs, _) = Campaign::new("nodes: 3", Exact, Scope { seed, ..AUTO }).complete();
+        let listed = runs.into_iter().filter(|run| run.is_of("situations"));
+        let (sweep, rest): (Vec<_>, Vec<_>) =
+            listed.partition(|run| run.plan.id.lineage.as_ref().unwrap().strategy == SWEEP);
+        (tried(&sweep).join(","), tried(&rest[..10]).join(","))
+    });
+    assert_eq!(one.0, other.0);
+    assert_ne!(one.1, other.1);
 }

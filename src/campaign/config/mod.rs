@@ -14,6 +14,7 @@ pub mod shipped;
 pub mod source;
 pub mod sources;
 pub mod spec;
+pub mod state;
 pub mod stored;
 pub mod test_mode;
 pub mod verifying;

@@ -9,11 +9,13 @@ use clap::{Args, ValueEnum};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::num::{NonZeroU64, NonZeroUsize};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::str::FromStr;
 
 /// The options that cannot be given with `--resume`, because the campaign's folder already stores their values.
-const FIXED: [&str; 29] = [
+const FIXED: [&str; 31] = [
+    "state",
+    "read_state",
     "without",
     "tests",
     "tests_in",
@@ -107,7 +109,15 @@ pub struct CampaignOptions {
     #[arg(long)]
     #[serde(default)]
     pub keep_regressions: bool,
-    /// Do not start with the failures in regressions.jsonl
+    /// Remember this campaign in a folder, and continue the search and the findings of the earlier ones there
+    #[arg(long, value_name = "DIR")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub state: Option<PathBuf>,
+    /// Like --state, but leave the folder unchanged, as a pull request should
+    #[arg(long, value_name = "DIR", conflicts_with = "state")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub read_state: Option<PathBuf>,
+    /// Do not start with the failures in regressions.jsonl or in the state
     #[arg(long)]
     #[serde(default)]
     pub no_regressions: bool,
@@ -165,6 +175,11 @@ impl CampaignOptions {
             Some(RunCount::Auto) => None,
             None => (!self.until_fail && self.budget.is_none()).then_some(1),
         }
+    }
+
+    /// The state to which this campaign adds its night. A shard adds none, because `chaos merge` adds the whole campaign.
+    pub fn written_state(&self) -> Option<&Path> {
+        self.state.as_deref().filter(|_| self.shard.is_none())
     }
 
     pub fn is_auto(&self) -> bool {

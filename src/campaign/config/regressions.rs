@@ -7,7 +7,7 @@ use super::stored::SavedOptions;
 use super::workloads::WorkloadText;
 use crate::campaign::failure::{Blame, Failure};
 use crate::output::print_error;
-use crate::record::{CampaignEvent, Regression, SavedFinding, Sink, Tried};
+use crate::record::{CampaignEnd, CampaignEvent, Finding, Regression, SavedFinding, Sink, Tried};
 use crate::report::folder::read_plan;
 use crate::report::{REGRESSIONS, read_regressions, write_regressions};
 use anyhow::anyhow;
@@ -50,18 +50,8 @@ pub fn known(
                 by_world.entry(regression.world).or_default().push(regression);
             }
         }
-        let tried = |saved: &Regression| {
-            let changed = plan(saved, workload)
-                .is_none_or(|it| saved.stored.is_some() && it.check(targets).is_err());
-            Tried {
-                changed,
-                regression: Regression {
-                    stored: saved.stored.clone().filter(|_| !changed),
-                    ..saved.clone()
-                },
-            }
-        };
-        known.extend(by_world.remove(&world).into_iter().flatten().map(tried));
+        let own = by_world.remove(&world).into_iter().flatten();
+        known.extend(own.map(|saved| tried(saved, workload, targets)));
         for (world, skipped) in by_world {
             workload
                 .diagnostics
@@ -69,6 +59,14 @@ pub fn known(
         }
     }
     Ok(known)
+}
+
+/// A saved failure as a campaign repeats it. It loses its stored plan if that no longer fits the workload.
+pub fn tried(saved: &Regression, workload: &Workload, targets: &Targets) -> Tried {
+    let changed = plan(saved, workload)
+        .is_none_or(|plan| saved.stored.is_some() && plan.check(targets).is_err());
+    let stored = saved.stored.clone().filter(|_| !changed);
+    Tried { changed, regression: Regression { stored, ..saved.clone() } }
 }
 
 /// Whether a workload of this name is built into chaos, or is in the same folder as the file `regressions`.
@@ -188,6 +186,28 @@ fn beside(workload: &Path) -> PathBuf {
     }
 }
 
+/// A finding with its smallest plan, still without a commit. None if it is accepted or expected, or if its run was not saved.
+pub fn of_finding(
+    finding: &Finding<'_>,
+    end: &CampaignEnd,
+    world: WorldKind,
+    mutant: Option<&str>,
+) -> io::Result<Option<Regression>> {
+    let Some(mut regression) = finding.regression(world, mutant) else { return Ok(None) };
+    let read = |folder: &PathBuf| read_plan(&end.start.out.join(folder).join("plan.json"));
+    let original = finding.example.folder.as_ref().map(read).transpose()?;
+    if let (Some(saved), Some(original)) = (&mut regression.finding, &original) {
+        saved.sources = Sources::digest(&original.target);
+    }
+    Ok(match (finding.cause.and_then(|cause| cause.plan.as_deref()), original) {
+        (Some(plan), Some(original)) if plan.is_derived_script() => {
+            Some(regression.storing(plan.clone()).with_original(original))
+        }
+        (Some(plan), _) => Some(regression.storing(plan.clone())),
+        (None, original) => original.map(|plan| regression.storing(plan)),
+    })
+}
+
 /// Saves new failures when a campaign is over.
 pub struct RegressionSink {
     /// The `regressions.jsonl` of each workload, by the workload's name.
@@ -208,25 +228,10 @@ impl Sink for RegressionSink {
         let CampaignEvent::Ended(end) = event else { return Ok(()) };
         let mut found: BTreeMap<&Path, Vec<Regression>> = BTreeMap::new();
         for finding in end.separate_findings() {
-            let Some(mut regression) = finding.regression(self.world, self.mutant.as_deref())
+            let Some(regression) = of_finding(&finding, end, self.world, self.mutant.as_deref())?
             else {
                 continue;
             };
-            let read = |folder: &PathBuf| read_plan(&end.start.out.join(folder).join("plan.json"));
-            if let (Some(saved), Some(folder)) = (&mut regression.finding, &finding.example.folder)
-            {
-                saved.sources = Sources::digest(&read(folder)?.target);
-            }
-            let regression =
-                match (finding.cause.and_then(|it| it.plan.as_deref()), &finding.example.folder) {
-                    (Some(plan), Some(folder)) if plan.is_derived_script() => {
-                        regression.storing(plan.clone()).with_original(read(folder)?)
-                    }
-                    (Some(plan), _) => regression.storing(plan.clone()),
-                    (None, Some(folder)) => regression.storing(read(folder)?),
-                    // The failing run could not be saved, and that error was reported already.
-                    (None, None) => continue,
-                };
             if let Some(path) = self.files.get(&regression.workload) {
                 found.entry(path).or_default().push(regression);
             }
@@ -249,18 +254,21 @@ impl Sink for RegressionSink {
 }
 
 /// The commit that is checked out, marked as dirty if a tracked file has changed. None outside of git.
-fn commit(folder: &Path) -> Option<String> {
-    let folder = if folder.as_os_str().is_empty() { Path::new(".") } else { folder };
-    let ask = |args: &[&str]| {
-        let mut git = Command::new("git");
-        git.arg("-C").arg(folder).args(args).stdin(Stdio::null()).stderr(Stdio::null());
-        let output = git.output().ok().filter(|output| output.status.success())?;
-        Some(String::from_utf8_lossy(&output.stdout).trim().to_owned())
-    };
+pub fn commit(folder: &Path) -> Option<String> {
+    let ask = |args: &[&str]| git(folder, args);
     let commit = ask(&["rev-parse", "--short=12", "HEAD"]).filter(|commit| !commit.is_empty())?;
     // A modified `regressions.jsonl` does not make the commit dirty: it is no part of the system under test.
     let others = format!(":(top,exclude,glob)**/{REGRESSIONS}");
     let status = ["status", "--porcelain", "--untracked-files=no", "--", ":(top)", &others];
     let clean = ask(&status).is_some_and(|changes| changes.is_empty());
     Some(if clean { commit } else { format!("{commit}-dirty") })
+}
+
+/// The output of git in `folder`. None if it fails.
+pub(super) fn git(folder: &Path, args: &[&str]) -> Option<String> {
+    let folder = if folder.as_os_str().is_empty() { Path::new(".") } else { folder };
+    let mut git = Command::new("git");
+    git.arg("-C").arg(folder).args(args).stdin(Stdio::null()).stderr(Stdio::null());
+    let output = git.output().ok().filter(|output| output.status.success())?;
+    Some(String::from_utf8_lossy(&output.stdout).trim().to_owned())
 }

@@ -7,6 +7,7 @@ use super::origin;
 use crate::platform;
 use crate::report::REGRESSIONS;
 use crate::report::file::{self, json, read_json};
+use crate::report::stored::state::STATE;
 use chaos::plan::TargetPlan;
 use chaos::targets::Targets;
 use chaos_node::fnv1a;
@@ -23,7 +24,7 @@ const FILE: &str = "sources.json";
 const MANIFESTS: [&str; 6] =
     ["go.mod", "Cargo.toml", "package.json", "pyproject.toml", "pom.xml", "Makefile"];
 /// A directory with one of these files is not scanned: it is a cache, a virtual environment, or the results of chaos.
-const MARKERS: [&str; 4] = ["CACHEDIR.TAG", "pyvenv.cfg", "campaign.json", "verdict.json"];
+const MARKERS: [&str; 5] = ["CACHEDIR.TAG", "pyvenv.cfg", "campaign.json", "verdict.json", STATE];
 /// A file with more bytes than this is not read: its modification time stands in for its hash.
 const LARGE: u64 = 256 << 10;
 /// No hashes are recorded for a project that exceeds either of these limits.

@@ -78,6 +78,12 @@ impl Spec {
         let mut all = unchanged.map(|tried| &tried.regression);
         let saved =
             all.find(|saved| saved.seed == plan.run_id() && saved.workload == plan.id.workload)?;
+        // A fix is verified once. From then on its plan is an ordinary run.
+        let known = self.start.remembered(&saved.workload).map_or_default(|own| &own.findings[..]);
+        let is_fixed = |id| known.iter().any(|known| known.is_fixed && known.is(id));
+        if saved.finding.as_ref().is_some_and(|found| is_fixed(&found.id)) {
+            return None;
+        }
         let (title, signature, before, mut witnesses) = match &saved.finding {
             Some(found) => {
                 (found.title.clone(), found.signature(), found.before, found.witnesses.clone())

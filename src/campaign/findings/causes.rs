@@ -143,7 +143,8 @@ impl Examiner<'_> {
     pub fn measure_findings(&self, results: &mut Results) {
         let mut findings = results.so_far().separate_findings();
         findings.retain(|finding| {
-            finding.state == State::New && finding.cause.is_none_or(|cause| cause.rate.is_none())
+            finding.state == State::New
+                && finding.cause.is_none_or(|cause| cause.rate.is_none() && !cause.is_known)
         });
         let subjects: Vec<_> = findings.iter().take(MAX_FINDINGS).map(Subject::of).collect();
         for mut subject in subjects {
@@ -174,9 +175,10 @@ fn needs_faults(results: &Results, workload: &str, property: Property) -> bool {
     });
     let has_script = |finding: &Finding<'_>| {
         let plan = finding.cause.and_then(|cause| cause.plan.as_deref());
+        let is_known = finding.cause.is_some_and(|cause| cause.is_known);
         finding.id.size() > 0
             && !finding.is_provisional
-            && plan.is_some_and(Plan::is_derived_script)
+            && (is_known || plan.is_some_and(Plan::is_derived_script))
     };
     !findings.is_empty() && findings.iter().all(has_script)
 }

@@ -3,6 +3,7 @@
 mod causes;
 mod elsewhere;
 mod examiner;
+mod known;
 mod recalled;
 mod shrinking;
 mod subject;

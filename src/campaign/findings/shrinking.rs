@@ -49,6 +49,8 @@ impl Examiner<'_> {
                 let differs = |variant: &&Finding<'_>| !main.id.needs_no_more_than(&variant.id);
                 candidates.extend(main.variants.iter().filter(differs));
             }
+            candidates
+                .retain(|own| own.cause.is_none_or(|cause| !cause.is_known || cause.is_shrunk));
             done.extend(candidates.iter().filter(|own| own.shrunk.is_some()).map(|own| key(own)));
             let next = candidates.into_iter().find(|finding| done.insert(key(finding)));
             match next.map(Subject::of) {
@@ -194,7 +196,7 @@ impl Examiner<'_> {
         let (run, goal, deadline) =
             (subject.run.clone(), &self.goal(subject), &self.deadline(subject));
         let mut again = None;
-        if !world.kind().is_deterministic() {
+        if !world.kind().is_deterministic() && !subject.cause.is_known {
             announce(subject, None, results);
             again = elsewhere::again(&plan, goal, targets, interrupt, &mut |plan, _| {
                 announce(subject, Some(plan), results);
@@ -232,7 +234,10 @@ impl Examiner<'_> {
             let original =
                 if world.kind() == WorldKind::Exact { self.spec.plan_of(&run) } else { Some(plan) };
             let original = if elsewhere.is_none() { original } else { None };
-            let measured = there.measure(subject, (small, original), overtime, results);
+            let measured = match subject.cause.is_known {
+                true => subject.measured_earlier(small),
+                false => there.measure(subject, (small, original), overtime, results),
+            };
             let reproducer =
                 Reproducer { finding: subject.saved(&measured), plan: measured.plan.clone() };
             let folder = self.spec.start.out.join(folder);

@@ -5,6 +5,7 @@ use crate::report::folder::SHRUNK;
 use chaos::experiment::WorkBudget;
 use chaos::experiment::measurement::Measurement;
 use chaos::finding::{Failure, Id, Signature};
+use chaos::plan::Plan;
 use chaos::shrink::PassLog;
 use chaos_node::fnv1a;
 use std::collections::BTreeSet;
@@ -37,6 +38,7 @@ impl Subject {
             passes: PassLog::default(),
             spent: 0,
             recovers_slowly: false,
+            is_known: false,
         });
         let signature = match failure.property() {
             Some(property) if run.has_coarse_ids => Signature::any(property),
@@ -64,6 +66,12 @@ impl Subject {
             needs_proof: matches!(self.signature, Signature::Symptom { needs_proof: true, .. }),
             sources: None,
         }
+    }
+
+    /// The measurement of an earlier night, which had this plan.
+    pub fn measured_earlier(&self, plan: Plan) -> Measurement {
+        let (rate, witnesses) = (self.cause.rate, self.cause.witnesses.clone());
+        Measurement { plan, rate, witnesses, rejected: None }
     }
 
     pub fn measured(&mut self, Measurement { plan, rate, witnesses, .. }: Measurement) {

@@ -264,7 +264,9 @@ impl<'a> Shards<'a> {
     fn adopt(&self, shard: &Shard, results: &mut Results) {
         let place = self.start.out.join(&shard.folder);
         if let Ok(start) = start_of(&place) {
-            results.elsewhere(&start, ended(&place).map_or_default(|end| end.took));
+            let end = ended(&place).unwrap_or_default();
+            results.elsewhere(&start, end.took);
+            results.listed(end.listings);
         }
     }
 

@@ -77,9 +77,11 @@ pub(super) fn execute(
         &|event| runs.emit(event),
     );
     let mut state = runs.state();
+    let (diagnostics, listings) = state.planner.conclude();
+    state.results.listed(listings);
     // The report on which fault scenarios remain untried is of no interest if the campaign was stopped early.
     if !state.is_decided {
-        for (workload, diagnostic) in state.planner.conclude() {
+        for (workload, diagnostic) in diagnostics {
             state.results.remark(workload, diagnostic);
         }
     }
@@ -279,6 +281,7 @@ impl RunSource<Checked> for Runs<'_> {
                 examined.verification = Some(claim.judge_new_run(&examined, &shared.accepted));
             }
             if let Some(progress) = &mut progress {
+                progress.limited(&examined);
                 progress.conclude(examined.case.status(), lab.spent());
                 progress.value_size = value_size;
             }

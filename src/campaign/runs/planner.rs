@@ -6,11 +6,12 @@
 use crate::campaign::config::order::{MIN_CAMPAIGN_RUNS, Order, Turn};
 use crate::campaign::config::source::Source;
 use crate::campaign::config::spec::Spec;
-use crate::record::RunRecord;
+use crate::record::{Listings, RunRecord};
 use chaos::diagnostic::Diagnostic;
 use chaos::experiment::{Probe, values};
 use chaos::plan::Plan;
-use chaos::search::{self, Progress, RunResult, Scope, Search, Slot};
+use chaos::search::{self, Progress, REFERENCE, RunResult, Scope, Search, Slot};
+use chaos::workload::Workload;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 pub struct Planner<'a> {
@@ -36,9 +37,14 @@ impl<'a> Planner<'a> {
             shards: spec.order.shard.of(),
             is_auto: spec.options.is_auto(),
             has_list: spec.source.new_runs().is_none_or(|new_runs| new_runs.needs_list),
+            seed: spec.start.seed,
         };
         let searched = if spec.options.random { &[] } else { spec.source.searched() };
-        let search = |workload| Search::new(workload, spec.options.world.kind(), scope);
+        let world = spec.options.world.kind();
+        let search = |workload: &Workload| match spec.start.remembered(&workload.name) {
+            Some(memory) => Search::continuing(workload, world, scope, &memory.search),
+            None => Search::new(workload, world, scope),
+        };
         Planner {
             spec,
             turns: Order { done: BTreeSet::new(), ..spec.order.clone() }.turns(),
@@ -113,19 +119,22 @@ impl<'a> Planner<'a> {
         self.spec.order.runs.is_some_and(|runs| runs < MIN_CAMPAIGN_RUNS)
     }
 
-    /// The diagnostics on which fault scenarios were tried and which were not, each with the name of its workload.
-    pub fn conclude(&mut self) -> Vec<(&'a str, Diagnostic)> {
-        let Source::Search(workloads) = &self.spec.source else { return Vec::new() };
-        let (options, mut all) = (&self.spec.options, Vec::new());
+    /// The diagnostics on which fault scenarios were tried and which were not, each with the name of its workload, and the lists
+    /// that a state remembers.
+    pub fn conclude(&mut self) -> (Vec<(&'a str, Diagnostic)>, Listings) {
+        let (options, mut all, mut listings) = (&self.spec.options, Vec::new(), Listings::new());
+        let Source::Search(workloads) = &self.spec.source else { return (all, listings) };
         for (search, workload) in std::mem::take(&mut self.searches).into_values().zip(workloads) {
+            let (diagnostics, listing) = search.conclude();
             let could_have_list = workload.is_external && !workload.faults.is_empty();
             if options.is_auto() || (could_have_list && !self.is_short()) {
-                all.extend(
-                    search.conclude().into_iter().map(|diagnostic| (&*workload.name, diagnostic)),
-                );
+                all.extend(diagnostics.into_iter().map(|diagnostic| (&*workload.name, diagnostic)));
+            }
+            if self.spec.start.memory.is_some() {
+                listings.insert(workload.name.clone(), listing);
             }
         }
-        all
+        (all, listings)
     }
 
     fn next_ready(&mut self) -> Option<Turn> {
@@ -165,7 +174,12 @@ impl<'a> Planner<'a> {
         let mut plan = search.propose(slot)?;
         // A plan that was derived from an earlier run already has that run's boot seed and virtual machine settings.
         if plan.exact.boot.is_none() {
-            plan = self.spec.assign_boot(plan, turn);
+            // The reference run gets the ordinary machine of a first run, which is the same in every night.
+            let is_reference =
+                plan.id.lineage.as_ref().is_some_and(|own| own.strategy == REFERENCE);
+            plan = self
+                .spec
+                .assign_boot(plan, if is_reference { Turn { number: 0, ..turn } } else { turn });
             if let Some(boot) = &mut plan.exact.boot {
                 boot.disks = boot.disks.max(search.disks());
             }

@@ -2,19 +2,21 @@
 
 use super::folders;
 use super::results::Finished;
-use super::sinks::{check_junit, summaries};
+use super::sinks::{check_junit, github, summaries};
 use crate::campaign::config::machine::MachineOptions;
 use crate::campaign::config::options::{CampaignOptions, ReportOptions};
 use crate::campaign::config::order::Shard;
 use crate::campaign::config::regressions::RegressionSink;
 use crate::campaign::config::replay_command::ReplayCommand;
+use crate::campaign::config::state::{StateSink, check_writable};
 use crate::campaign::config::stored::SavedOptions;
 use crate::campaign::failure::{Blame, Failure};
 use crate::record::{
-    CampaignEnd, CampaignEvent, CampaignKind, CampaignStart, Remark, RunRecord, Runs, ShrunkRun,
-    Sink,
+    CampaignEnd, CampaignEvent, CampaignKind, CampaignStart, Listings, Remark, RunRecord, Runs,
+    ShrunkRun, Sink,
 };
 use crate::report::stored::is_campaign;
+use crate::report::stored::state::Nights;
 use crate::report::{IndexPage, Journal, RunsFile, Terminal, Took};
 use anyhow::{Context, anyhow};
 use chaos::diagnostic::Diagnostic;
@@ -32,6 +34,9 @@ pub struct MergeOptions {
     /// Save each finding in regressions.jsonl next to its workload
     #[arg(long)]
     pub keep_regressions: bool,
+    /// Add the merged campaign to this state, which the shards must have read with --state
+    #[arg(long, value_name = "DIR")]
+    pub state: Option<PathBuf>,
     #[command(flatten)]
     pub report: ReportOptions,
     /// Folder for results; the merged campaign gets a new folder in it
@@ -53,6 +58,9 @@ pub fn merge(args: &MergeOptions) -> Result<Finished, Failure> {
     let parts = parts(args)?;
     let missing = missing(&parts)?;
     let first = &parts[0];
+    if let Some(folder) = &args.state {
+        check_state(folder, &parts)?;
+    }
     let out = folders::create(&args.out, &first.journal.start.workload)?;
     let whole = CampaignOptions { shard: None, ..first.saved.options.clone() };
     let names = first.journal.start.workloads.iter().map(|workload| workload.name.clone());
@@ -77,7 +85,7 @@ pub fn merge(args: &MergeOptions) -> Result<Finished, Failure> {
     };
     let interrupted = missing.is_some() || parts.iter().any(|part| !part.journal.ended);
     let took = parts.iter().map(|part| part.journal.took).reduce(Took::beside).unwrap_or_default();
-    let (mut sinks, mut unsaved) = (sinks(&args.report, regressions), Vec::new());
+    let (mut sinks, mut unsaved) = (sinks(args, &whole, regressions), Vec::new());
     let mut emit =
         |event| unsaved.extend(sinks.iter_mut().filter_map(|sink| sink.event(&event).err()));
     let mut runs = Runs::of(&start);
@@ -91,7 +99,8 @@ pub fn merge(args: &MergeOptions) -> Result<Finished, Failure> {
         }
     }
     let (Took { elapsed, tester_cpu, node_cpu }, shrunk) = (took, shrunk(&parts, &start));
-    let end = CampaignEnd {
+    let mut end = CampaignEnd {
+        listings: Listings::new(),
         start,
         runs,
         shrunk,
@@ -104,8 +113,23 @@ pub fn merge(args: &MergeOptions) -> Result<Finished, Failure> {
         tester_cpu,
         node_cpu,
     };
+    for part in &parts {
+        end.add_listings(part.journal.listings.clone());
+    }
     emit(CampaignEvent::Ended(Box::new(end.clone())));
     Ok(Finished { end, unsaved })
+}
+
+fn check_state(folder: &Path, parts: &[Part]) -> Result<(), Failure> {
+    if let Some(part) = parts.iter().find(|part| part.journal.start.memory.is_none()) {
+        let shard = part.folder.display();
+        return Err(anyhow!(
+            "{shard}: this shard ran without a state. Give each shard `--state` too"
+        ))
+        .usage();
+    }
+    Nights::read(folder).usage()?;
+    check_writable(folder)
 }
 
 /// The diagnostics of all shards. Those about how much a workload's search has tried are combined into one.
@@ -284,10 +308,18 @@ fn copy(from: &Path, to: &Path) -> io::Result<()> {
     Ok(())
 }
 
-fn sinks(options: &ReportOptions, regressions: Option<RegressionSink>) -> Vec<Box<dyn Sink>> {
+fn sinks(
+    args: &MergeOptions,
+    whole: &CampaignOptions,
+    regressions: Option<RegressionSink>,
+) -> Vec<Box<dyn Sink>> {
     let mut sinks: Vec<Box<dyn Sink>> =
         vec![Box::new(RunsFile::new()), Box::new(IndexPage::default())];
     sinks.extend(regressions.map(|sink| Box::new(sink) as Box<dyn Sink>));
-    sinks.extend(summaries(options, Terminal::new(false)));
+    if let Some(folder) = &args.state {
+        sinks.push(Box::new(StateSink::new(folder, whole)));
+    }
+    sinks.extend(github());
+    sinks.extend(summaries(&args.report, Terminal::new(false)));
     sinks
 }

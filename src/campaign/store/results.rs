@@ -2,7 +2,8 @@
 
 use crate::output::print_error;
 use crate::record::{
-    CampaignEnd, CampaignEvent, CampaignStart, Cause, Control, Remark, RunRecord, ShrunkRun, Sink,
+    CampaignEnd, CampaignEvent, CampaignStart, Cause, Control, Listings, Remark, RunRecord,
+    ShrunkRun, Sink,
 };
 use crate::report::{FolderError, Took};
 use chaos::diagnostic::Diagnostic;
@@ -126,6 +127,10 @@ impl Results {
     pub fn examined(&mut self, cause: Cause) {
         self.end.causes.retain(|known| known.key() != cause.key());
         self.end.causes.push(cause);
+    }
+
+    pub fn listed(&mut self, listings: Listings) {
+        self.end.add_listings(listings);
     }
 
     pub fn remark(&mut self, workload: &str, diagnostic: Diagnostic) {

@@ -3,6 +3,7 @@
 use crate::campaign::config::options::{FormatOption, ReportOptions};
 use crate::campaign::config::regressions::RegressionSink;
 use crate::campaign::config::spec::Spec;
+use crate::campaign::config::state::StateSink;
 use crate::campaign::failure::{Blame, Failure};
 use crate::record::Sink;
 use crate::report::{GitHub, IndexPage, Json, JunitFile, RunsFile, Terminal};
@@ -24,12 +25,19 @@ pub fn reports(spec: &Spec, resumed: Option<&fs::File>) -> Result<Vec<Box<dyn Si
         let files = names.zip(spec.files.iter().cloned()).collect();
         sinks.push(Box::new(RegressionSink::new(files, &spec.options)));
     }
-    if env::var_os("GITHUB_ACTIONS").is_some_and(|value| value == "true") {
-        let summary = env::var_os("GITHUB_STEP_SUMMARY").map(PathBuf::from);
-        sinks.push(Box::new(GitHub::new(summary)));
+    if let Some(folder) = spec.options.written_state() {
+        sinks.push(Box::new(StateSink::new(folder, &spec.options)));
     }
+    sinks.extend(github());
     sinks.extend(summaries(&spec.options.report, Terminal::new(spec.options.verbose)));
     Ok(sinks)
+}
+
+/// The annotations and the summary of a step, if this is one of GitHub Actions.
+pub fn github() -> Option<Box<dyn Sink>> {
+    let is_step = env::var_os("GITHUB_ACTIONS").is_some_and(|value| value == "true");
+    let summary = env::var_os("GITHUB_STEP_SUMMARY").map(PathBuf::from);
+    is_step.then(|| Box::new(GitHub::new(summary)) as Box<dyn Sink>)
 }
 
 /// Creates the folder of the JUnit file, so that an error is reported before the first run.

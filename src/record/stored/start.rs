@@ -1,5 +1,6 @@
 //! The field `start` of `campaign.json`.
 
+use crate::record::memory::Memory;
 use crate::record::start::{
     CampaignKind, CampaignStart, Marks, SavedFailure, SavedFinding, Tried, VerificationStart,
     WorkloadStart,
@@ -44,6 +45,8 @@ pub struct StoredStart {
     inherited_recipe: Option<serde_json::Value>,
     #[serde(skip_serializing_if = "Option::is_none")]
     verify_command: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    memory: Option<Memory>,
 }
 
 impl From<StoredStart> for CampaignStart {
@@ -76,6 +79,7 @@ impl From<StoredStart> for CampaignStart {
             out: stored.out,
             marks: stored.marks,
             kind,
+            memory: stored.memory,
         }
     }
 }
@@ -94,6 +98,7 @@ impl From<CampaignStart> for StoredStart {
             versions: start.versions,
             out: start.out,
             marks: start.marks,
+            memory: start.memory,
             ..StoredStart::default()
         };
         match start.kind {

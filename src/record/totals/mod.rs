@@ -11,7 +11,7 @@ mod times;
 pub use chosen::Group;
 pub use part::{Covered, Failures, Part, Suspicion, Verdicts};
 pub use tally::Tally;
-pub use times::{Spans, TotalCosts};
+pub use times::{Spans, Times, TotalCosts};
 
 use super::cases::Cases;
 use super::run::{Coverage, RunRecord};
@@ -24,7 +24,6 @@ use part::{EACH_KIND, MOST_KINDS};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use times::Times;
 
 /// The maximum numbers of records that are kept for the report's table of runs, for each reason to list a run.
 const NOT_VALID: usize = 1_000;
@@ -133,6 +132,11 @@ impl Runs {
     /// The record of a saved failure's rerun, if it has run. `position` is the index of its workload.
     pub fn repeated(&self, position: usize, seed: u64) -> Option<&RunRecord> {
         self.known.get(&(position, seed))?.as_deref()
+    }
+
+    /// The records of the reruns of all saved failures.
+    pub fn reruns(&self) -> impl Iterator<Item = &RunRecord> {
+        self.known.values().filter_map(Option::as_deref)
     }
 
     /// The slowest runs, the slowest first.

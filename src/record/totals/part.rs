@@ -11,7 +11,8 @@ use chaos::check::{Property, Reactions, Status, Verdict, Violation, ViolationKin
 use chaos::diagnostic::Diagnostic;
 use chaos::facts::machine_log::Feature;
 use chaos::finding::{Failure, Id};
-use chaos::search::{LIST, SWEEP};
+use chaos::limit::Limit;
+use chaos::search::{LIST, REFERENCE, SWEEP};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The maximum number of kinds of failure, and of reasons for unknown runs, that a workload keeps. Runs of further kinds are only counted.
@@ -38,6 +39,10 @@ pub struct Part {
     pub late: Group<1>,
     /// Runs that were executed again because a stall of the machine had left them without a verdict.
     pub repeated: Group<1>,
+    /// The tightest limit of each kind that runs have exceeded, with the runs that show it.
+    pub limits: Vec<(Limit, Group<1>)>,
+    /// The reference run, which has the same plan in every night.
+    pub reference: Group<1>,
     /// The number of runs whose test runner stopped early, at a failure that the workload accepts.
     pub stopped_early: u64,
     pub accepted: BTreeMap<Id, Covered>,
@@ -127,6 +132,7 @@ impl Part {
         match run.lineage.as_ref().map(|lineage| lineage.strategy.as_str()) {
             Some(SWEEP) => self.swept += run.swept_situations(),
             Some(LIST) => {}
+            Some(REFERENCE) => self.reference.add(place, shared),
             _ => self.ordinary_operations.add(run.operations),
         }
         for sighting in &run.feedback {
@@ -293,12 +299,30 @@ impl Part {
         if self.in_any_run.remove(&Diagnostic::RepeatedAfterStall { runs: 1 }) {
             self.repeated.add(place, shared);
         }
+        let is_limit =
+            |diagnostic: &Diagnostic| matches!(diagnostic, Diagnostic::LimitFound { .. });
+        for diagnostic in Vec::from_iter(self.in_any_run.extract_if(.., is_limit)) {
+            if let Diagnostic::LimitFound { limit } = diagnostic {
+                self.add_limit(&limit, place, shared);
+            }
+        }
         let maxima = self.in_any_run.extract_if(.., Diagnostic::is_maximum);
         let maxima: BTreeMap<_, _> =
             maxima.map(|diagnostic| (diagnostic.code().name, diagnostic)).collect();
         self.in_any_run.extend(maxima.into_values());
         while self.in_any_run.len() > MOST_KINDS {
             self.in_any_run.pop_last();
+        }
+    }
+
+    fn add_limit(&mut self, limit: &Limit, place: Place, shared: &Shared<'_>) {
+        self.limits.retain(|(known, _)| !(known.is_same_kind(limit) && limit < known));
+        if !self.limits.iter().any(|(known, _)| known.is_same_kind(limit)) {
+            self.limits.push((limit.clone(), Group::default()));
+            self.limits.sort_by(|(one, _), (other, _)| one.cmp(other));
+        }
+        if let Some((_, runs)) = self.limits.iter_mut().find(|(known, _)| known == limit) {
+            runs.add(place, shared);
         }
     }
 

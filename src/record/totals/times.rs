@@ -13,7 +13,7 @@ pub struct Times {
 }
 
 impl Times {
-    pub(super) fn add(&mut self, time: Nanos) {
+    pub fn add(&mut self, time: Nanos) {
         let behind = (u64::BITS - time.0.leading_zeros()).saturating_sub(8);
         self.runs += 1;
         let (longest, runs) = self.counts.entry((behind, time.0 >> behind)).or_default();

@@ -9,7 +9,7 @@ use crate::record::{
 };
 use crate::report::REGRESSIONS;
 use crate::report::folder::PAGE;
-use crate::report::{recoveries, words};
+use crate::report::{night, recoveries, words};
 use crate::shell::quoted;
 use chaos::diagnostic::{Diagnostic, Severity};
 use chaos::text;
@@ -106,6 +106,10 @@ fn header(end: &CampaignEnd, running_at: Option<&str>) -> Html {
             }
             (place(&start.out, Path::new(start.out.file_name().unwrap_or_default())))
             h1 { (headline(end, stage, tally)) }
+            @if let Some(own) = end.night().filter(|_| stage == Stage::Ended) {
+                p.sentence #night { (night::headline(&own, end)) }
+                @for line in night::details(&own, end) { p { (line) } }
+            }
             p.caveat #alone hidden {
                 "This report has left the folder of its campaign, so it has no links, and its commands name the original folder. "
                 button type="button" { "I only renamed the folder" }

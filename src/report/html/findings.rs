@@ -22,7 +22,7 @@ pub(super) fn section(end: &CampaignEnd) -> Html {
             section #failures {
                 h2 { "Findings" }
                 p {
-                    (new) " new, " (all.len() - new) " accepted, " (fixed.len()) " fixed."
+                    (new) (if end.start.memory.is_some() { " not accepted, " } else { " new, " }) (all.len() - new) " accepted, " (fixed.len()) " fixed."
                     @if all.len() > MOST { " The " (MOST) " most frequent are shown." }
                     @if new > 0 { " To accept one, add " code { "accept: { ID: REASON }" } " to its workload." }
                 }
@@ -54,7 +54,7 @@ fn entry(finding: &Finding<'_>, end: &CampaignEnd) -> Html {
     html! {
         li.settled[!is_new] {
             p.kicker {
-                span class={ "badge " (if is_new { "invalid" } else { "valid" }) } { (words::state(finding.state)) }
+                span class={ "badge " (if is_new { "invalid" } else { "valid" }) } { (words::life(finding, end)) }
                 code { (finding.id) } " · " (words::share(finding, end))
                 @if several(end) { " of " (text::one_line(&finding.workload.name)) }
             }

@@ -8,6 +8,7 @@ mod data;
 mod findings;
 pub(crate) mod history;
 mod machine;
+mod nights;
 mod run;
 mod search;
 pub(crate) mod sources;
@@ -17,6 +18,7 @@ mod why;
 
 pub use campaign::index_page;
 pub(crate) use campaign::running_page;
+pub(super) use nights::nights_page;
 pub use run::run_page;
 pub(super) use run::{with_link, with_name, with_place, with_title};
 #[cfg(backend)]

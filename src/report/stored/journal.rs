@@ -6,8 +6,8 @@
 
 use crate::record::stored::{read_run, write_run};
 use crate::record::{
-    CampaignEnd, CampaignEvent, CampaignStart, Cause, Control, Remark, RunRecord, ShrunkRun, Sink,
-    Tally,
+    CampaignEnd, CampaignEvent, CampaignStart, Cause, Control, Listings, Remark, RunRecord,
+    ShrunkRun, Sink, Tally,
 };
 use crate::report::file::{self, FolderError, MOST_JSON, json, known_version, read_json, refused};
 use chaos::check::Status;
@@ -110,6 +110,8 @@ struct WrittenEnd<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     verification: Option<&'a Verification>,
     tally: &'a Tally,
+    #[serde(skip_serializing_if = "Listings::is_empty")]
+    listings: &'a Listings,
 }
 
 impl Written<'_> {
@@ -130,6 +132,7 @@ impl Written<'_> {
             remarks: &end.remarks,
             verification: end.runs.verification.as_ref(),
             tally: &end.runs.tally,
+            listings: &end.listings,
         };
         Written { end: Some(last), ..Written::begun(&end.start) }
     }
@@ -149,6 +152,7 @@ pub struct Journal {
     pub controls: Vec<Control>,
     pub remarks: BTreeSet<Remark>,
     pub verification: Option<Verification>,
+    pub listings: Listings,
     /// Whether it ended without interruption.
     pub ended: bool,
     pub took: Took,
@@ -180,6 +184,8 @@ struct End {
     took: Took,
     #[serde(default)]
     tally: Counts,
+    #[serde(default)]
+    listings: Listings,
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -196,10 +202,11 @@ impl Counts {
 }
 
 /// A campaign that has ended without interruption.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Ended {
     pub took: Took,
     pub runs: u64,
+    pub listings: Listings,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
@@ -257,8 +264,17 @@ impl Journal {
     fn of(folder: &Path) -> Result<Journal, FolderError> {
         let CampaignFile { start, end, .. } = campaign(&folder.join("campaign.json"))?;
         let ended = end.as_ref().is_some_and(|end| !end.interrupted);
-        let End { causes, shrunk, controls, remarks, verification, took, tally: stated, .. } =
-            end.unwrap_or_default();
+        let End {
+            causes,
+            shrunk,
+            controls,
+            remarks,
+            verification,
+            took,
+            tally: stated,
+            listings,
+            ..
+        } = end.unwrap_or_default();
         // A resumed campaign may change the working directory.
         let path = std::path::absolute(folder.join(JOURNAL)).map_err(refused(folder))?;
         Ok(Journal {
@@ -268,6 +284,7 @@ impl Journal {
             controls,
             remarks,
             verification,
+            listings,
             ended,
             took,
             stated,
@@ -340,7 +357,11 @@ impl Journal {
 /// None if the campaign was interrupted, or is still running.
 pub fn ended(folder: &Path) -> Option<Ended> {
     let end = campaign(&folder.join("campaign.json")).ok()?.end?;
-    (!end.interrupted).then_some(Ended { took: end.took, runs: end.tally.runs() })
+    (!end.interrupted).then_some(Ended {
+        took: end.took,
+        runs: end.tally.runs(),
+        listings: end.listings,
+    })
 }
 
 /// Whether a tester works on a campaign now.

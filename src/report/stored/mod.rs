@@ -7,6 +7,7 @@ pub mod folder;
 pub(super) mod journal;
 pub(super) mod regressions;
 pub(crate) mod reproducer;
+pub(crate) mod state;
 
 use crate::report::file::FolderError;
 use folder::{SavedRun, read_without_messages};

@@ -2,7 +2,7 @@
 
 use super::summary::{SHOWN, WIDTH, shown};
 use crate::record::{CampaignEnd, Finding, FixVerdict, Fixed, State};
-use crate::report::words;
+use crate::report::{night, words};
 use chaos::text::{self, Paint};
 use std::fmt::Write;
 
@@ -109,6 +109,9 @@ fn heading(out: &mut String, finding: &Finding<'_>, end: &CampaignEnd, paint: Pa
     let mut runs = words::share(finding, end);
     if end.start.workloads.len() > 1 {
         let _ = write!(runs, ", such as {}", words::named(finding.example, end));
+    }
+    if let Some(life) = end.life(finding) {
+        runs = format!("{runs}, {}", night::life(life));
     }
     if let Some(failed) = failed_test(finding, end) {
         let _ =

@@ -77,13 +77,7 @@ impl Terminal {
             true => Face::Bar(ProgressBar::hidden()),
             false => Face::Lines(Plain::new(Box::new(io::stderr()))),
         };
-        let detail = if verbose {
-            Detail::Verbose
-        } else if io::stdout().is_terminal() {
-            Detail::Screen
-        } else {
-            Detail::Log
-        };
+        let detail = if verbose { Detail::Verbose } else { Detail::Brief };
         Terminal { detail, ..Terminal::with(face, stdout_paint(), Box::new(io::stdout())) }
     }
 
@@ -94,7 +88,7 @@ impl Terminal {
 
     fn with(face: Face, paint: Paint, out: Box<dyn Write + Send>) -> Terminal {
         let (progress, began) = (Progress::default(), Instant::now());
-        let (failed, detail, drawn) = (0, Detail::Log, None);
+        let (failed, detail, drawn) = (0, Detail::Brief, None);
         let (is_slow, shown) = Default::default();
         Terminal {
             progress,
@@ -441,8 +435,8 @@ fn over(run: &RunRecord, several: bool, origin: &str) -> String {
     format!("{}{origin}: {what}", words::recorded(run, several))
 }
 
-/// Plain lines are written this often, even if nothing has changed.
-const INTERVAL: Duration = Duration::from_secs(10);
+/// The time between two plain lines doubles from the first to the second. They are written even if nothing has changed.
+const INTERVALS: (Duration, Duration) = (Duration::from_secs(10), Duration::from_secs(60));
 
 /// Progress as plain lines.
 struct Plain {
@@ -471,7 +465,9 @@ impl Plain {
         let (clock, ticks) = mpsc::channel();
         let shared = Arc::clone(&self.shared);
         thread::spawn(move || {
-            while ticks.recv_timeout(INTERVAL) == Err(RecvTimeoutError::Timeout) {
+            let mut interval = INTERVALS.0;
+            while ticks.recv_timeout(interval) == Err(RecvTimeoutError::Timeout) {
+                interval = INTERVALS.1.min(interval * 2);
                 // The summary reports if the terminal is gone.
                 let _ = lock(&shared).write();
             }

@@ -5,11 +5,11 @@ use super::findings::findings;
 use super::passed;
 use crate::record::{
     CampaignEnd, Expectation, FaultCounts, FixVerdict, NotReproduced, OperationCounts, Recurrence,
-    RunRecord, Spans, State, Status, Tally, TotalCosts, WorkloadStart,
+    Reported, RunRecord, Spans, State, Status, Tally, TotalCosts, WorkloadStart,
 };
-use crate::report::{checks, recoveries, search, words};
+use crate::report::{checks, night, recoveries, search, words};
 use crate::shell::quoted;
-use chaos::check::{Property, ViolationKind};
+use chaos::check::ViolationKind;
 use chaos::client::GaveUp;
 use chaos::diagnostic::{Diagnostic, Severity};
 use chaos::experiment::verification::Verification;
@@ -24,8 +24,6 @@ use std::path::Path;
 
 /// Items of a list that are shown; the page of the campaign has all.
 pub(super) const SHOWN: usize = 8;
-/// Times to recover that are shown without `verbose`.
-const SLOWEST: usize = 3;
 /// With fewer runs it means little that they did not reach a mark.
 const ENOUGH_RUNS: u64 = 100;
 /// Longer sentences continue on the next line.
@@ -33,11 +31,9 @@ pub(super) const WIDTH: usize = 78;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Detail {
-    /// For a screen: most notes are only named, and times are left out.
-    Screen,
-    /// For a log, whose reader may have no report.
-    Log,
-    /// With statistics.
+    /// Most notes are only named.
+    Brief,
+    /// With all notes, and with statistics.
     Verbose,
 }
 
@@ -46,7 +42,13 @@ pub(super) fn summary(end: &CampaignEnd, detail: Detail, paint: Paint) -> String
     let verbose = detail == Detail::Verbose;
     let tally = &end.runs.tally;
     let mut out = String::new();
-    let has_passed = passed::applies(end);
+    let (has_passed, tonight) = (passed::applies(end), end.night());
+    if let Some(own) = &tonight {
+        let _ = writeln!(out, "\n{}", paint.bold(&night::headline(own, end)));
+        for line in night::details(own, end).iter().take(SHOWN) {
+            let _ = writeln!(out, "  {line}");
+        }
+    }
     if has_passed {
         let _ = writeln!(out);
         passed::properties(&mut out, end, verbose, paint);
@@ -68,9 +70,11 @@ pub(super) fn summary(end: &CampaignEnd, detail: Detail, paint: Paint) -> String
     expectations(&mut out, end, paint);
     findings(&mut out, end, paint);
     unknowns(&mut out, end, paint);
-    regressions(&mut out, end, paint);
+    if tonight.is_none() {
+        regressions(&mut out, end, paint);
+    }
     reproduction(&mut out, end, paint);
-    diagnostics(&mut out, end, detail, paint);
+    let notes = diagnostics(&mut out, end, detail, paint);
     if let Some(coverage) = &end.coverage {
         super::line_coverage::gaps(&mut out, coverage, verbose);
     }
@@ -83,6 +87,7 @@ pub(super) fn summary(end: &CampaignEnd, detail: Detail, paint: Paint) -> String
         // They may explain the finding.
         refusals(&mut out, end, verbose);
     }
+    folded(&mut out, &notes, end);
     let _ = writeln!(out, "report   chaos open {}", shown(&end.start.out));
     if let Some(command) = words::resume(end) {
         let _ = writeln!(out, "go on    {}", text::one_line(&command));
@@ -100,14 +105,9 @@ fn has_new_finding(end: &CampaignEnd) -> bool {
 fn statistics(out: &mut String, end: &CampaignEnd, detail: Detail) {
     let (verbose, has_passed) = (detail == Detail::Verbose, passed::applies(end));
     never_reached(out, end);
-    // Faults cause them, so they only matter if they may explain a doubt.
-    let are_declared =
-        has_passed && !verbose && checks::checks(end).contains_key(&Property::REFUSALS);
-    let operations = end.runs.tally.operations;
-    if !(detail == Detail::Screen || are_declared)
-        || end.status() == Status::Unknown
-        || operations.ok < operations.fail
-    {
+    // Faults cause refusals, so those only matter if they may explain a doubt, or if most operations did not succeed.
+    let OperationCounts { ok, fail, info } = end.runs.tally.operations;
+    if verbose || end.status() == Status::Unknown || ok < fail + info {
         refusals(out, end, verbose);
     }
     checked(out, end, verbose, has_passed);
@@ -117,8 +117,7 @@ fn statistics(out: &mut String, end: &CampaignEnd, detail: Detail) {
         labelled(out, "reached", &Vec::from_iter(search::reached(end)));
     }
     let shown_recoveries = match detail {
-        Detail::Screen => usize::from(has_passed),
-        Detail::Log => SLOWEST,
+        Detail::Brief => usize::from(has_passed),
         Detail::Verbose => usize::MAX,
     };
     for (index, recovery) in recoveries::all(end).iter().take(shown_recoveries).enumerate() {
@@ -196,14 +195,22 @@ fn ratio(tester: Nanos, nodes: Nanos) -> String {
     }
 }
 
-fn diagnostics(out: &mut String, end: &CampaignEnd, detail: Detail, paint: Paint) {
-    // Otherwise a note may explain the result.
-    let folds = detail == Detail::Screen && end.status() != Status::Unknown;
-    let (notes, mut all): (Vec<_>, Vec<_>) = end.diagnostics().into_iter().partition(|reported| {
-        folds && reported.severity == Severity::Note && !explains_failure(&reported.diagnostic)
-    });
+/// Prints the diagnostics that need attention, and returns the other notes.
+fn diagnostics<'a>(
+    out: &mut String,
+    end: &'a CampaignEnd,
+    detail: Detail,
+    paint: Paint,
+) -> Vec<Reported<'a>> {
+    let is_unknown = end.status() == Status::Unknown;
+    let (mut notes, mut all): (Vec<_>, Vec<_>) =
+        end.diagnostics().into_iter().partition(|reported| {
+            let note = &reported.diagnostic;
+            let may_explain = explains_failure(note) || (is_unknown && !is_standing(note));
+            detail == Detail::Brief && reported.severity == Severity::Note && !may_explain
+        });
     let is_brief = detail != Detail::Verbose && has_new_finding(end);
-    all.retain(|reported| !(is_brief && is_of_search(&reported.diagnostic)));
+    notes.retain(|reported| !(is_brief && is_of_search(&reported.diagnostic)));
     // One interruption leaves several steps unfinished, and their advice is the same.
     let is_unfinished =
         |diagnostic: &Diagnostic| matches!(diagnostic, Diagnostic::Unfinished { .. });
@@ -232,34 +239,52 @@ fn diagnostics(out: &mut String, end: &CampaignEnd, detail: Detail, paint: Paint
             None => Ok(()),
         };
     }
+    notes
+}
+
+/// A line for what the search has tried, and one with the codes of all other notes.
+fn folded(out: &mut String, notes: &[Reported<'_>], end: &CampaignEnd) {
     let mut names = BTreeSet::new();
-    for note in notes.iter().filter(|note| !(is_brief && is_of_search(&note.diagnostic))) {
+    for note in notes {
+        let of = note.workload.filter(|_| end.start.workloads.len() > 1);
+        let of = of.map_or_default(|name| format!("{name}: "));
         match note.diagnostic {
+            // The headline of a night counts all nights.
+            Diagnostic::SituationsLeft { .. } | Diagnostic::SituationsTried { .. }
+                if end.start.memory.is_some() => {}
             Diagnostic::SituationsLeft { tried, total, runs, .. } => {
                 let rest = match end.start.runs {
                     Some(_) => "`-n auto` tries the rest in",
                     None => "the rest would have taken",
                 };
-                let _ = writeln!(
+                let runs = words::count(runs, "run");
+                labelled(
                     out,
-                    "search   {tried} of {total} situations; {rest} about {}",
-                    words::count(runs, "run")
+                    "search",
+                    &[format!("{of}{tried} of {total} situations; {rest} about {runs}")],
                 );
             }
-            // These say what a valid campaign has not tested.
-            Diagnostic::AmountsTried { .. } | Diagnostic::SearchLimited { .. }
-                if end.status() == Status::Valid =>
-            {
-                let sentence = note.diagnostic.to_string();
-                let lines = text::wrapped(&sentence, WIDTH - 9);
-                let _ = writeln!(out, "limits   {}", lines.join("\n         "));
+            Diagnostic::SituationsTried { tried, total, .. } => {
+                labelled(out, "search", &[format!("{of}{tried} of {total} situations")]);
             }
-            _ => _ = names.insert(note.diagnostic.code().name),
+            Diagnostic::AmountsTried { .. } if end.status() == Status::Valid => {
+                labelled(out, "limits", &[format!("{of}{}", note.diagnostic)]);
+            }
+            _ => _ = names.insert(note.diagnostic.code().name.to_owned()),
         }
     }
-    if !names.is_empty() {
-        let _ = writeln!(out, "notes    {} (see the report)", Vec::from_iter(names).join(", "));
+    let mut names = Vec::from_iter(names);
+    if let Some(last) = names.last_mut() {
+        *last += " (see `-v` or the report)";
     }
+    labelled(out, "notes", &names);
+}
+
+/// Whether a note follows from the workload or from the search, and so says nothing about this campaign's result.
+fn is_standing(note: &Diagnostic) -> bool {
+    is_of_search(note)
+        || note.is_unreached()
+        || matches!(note, Diagnostic::FsyncUntested | Diagnostic::NotChecked { .. })
 }
 
 fn is_of_search(note: &Diagnostic) -> bool {
@@ -643,7 +668,7 @@ mod tests {
 
     fn statistics(end: &CampaignEnd) -> String {
         let mut text = String::new();
-        super::statistics(&mut text, end, super::Detail::Log);
+        super::statistics(&mut text, end, super::Detail::Brief);
         text
     }
 
@@ -684,14 +709,14 @@ mod tests {
             super::Diagnostic::SituationsLeft { tried: 3, total: 9, runs: 4, examples: Vec::new() };
         let workload = end.start.workloads[0].name.clone();
         end.remarks.insert(crate::record::Remark { workload, diagnostic });
-        let text = summary(&end, super::Detail::Screen, Paint::new(false));
+        let text = summary(&end, super::Detail::Brief, Paint::new(false));
         assert!(!text.contains("situations"), "a failed campaign has no statistics: {text}");
         sample::edit(&mut end, |runs| runs.retain(|run| run.status == super::Status::Valid));
         for (runs, rest) in
             [(Some(8), "`-n auto` tries the rest in"), (None, "the rest would have taken")]
         {
             end.start.runs = runs;
-            let text = summary(&end, super::Detail::Screen, Paint::new(false));
+            let text = summary(&end, super::Detail::Brief, Paint::new(false));
             assert!(text.contains(&format!("3 of 9 situations; {rest} about 4 runs\n")), "{text}");
         }
     }

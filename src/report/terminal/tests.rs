@@ -254,7 +254,7 @@ fn a_failure_is_printed_once_and_before_it_is_saved() {
 }
 
 #[test]
-fn a_green_summary_on_a_screen_only_names_its_notes() {
+fn a_green_summary_only_names_its_notes() {
     use super::summary::{Detail, summary};
     let sample = sample::campaign();
     let mut end = crate::record::CampaignEnd::of(&sample.start);
@@ -263,7 +263,7 @@ fn a_green_summary_on_a_screen_only_names_its_notes() {
         .diagnostics
         .insert(chaos::diagnostic::Diagnostic::CostlyClients { percent: 90, processes: 7 });
     for (detail, text) in
-        [(Detail::Screen, "notes    costly-clients"), (Detail::Log, "in 7 processes")]
+        [(Detail::Brief, "notes    costly-clients"), (Detail::Verbose, "in 7 processes")]
     {
         let printed = summary(&end, detail, Paint::new(false));
         assert!(printed.contains(text), "{printed}");

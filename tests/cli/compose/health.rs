@@ -92,7 +92,7 @@ fn the_port_of_a_helper_does_not_stand_for_the_service() {
 #[test(slow, needs(Kernel, Program(BUSYBOX)))]
 fn a_restart_may_take_minutes_unless_recovery_is_stated() {
     let project = second_start("sleep 70", "healthcheck: { test: pidof httpd, interval: 5s }");
-    let late = project.run(RESTART, "--exact").code(0);
+    let late = project.run(RESTART, "--exact -v").code(0);
     assert!(
         late.words().contains("served again 1 min 1") && late.out.contains("\nservers "),
         "{late}"

@@ -7,7 +7,7 @@ use crate::cli_support::Home;
 const KILL: &str = "kill: { nodes: [n1] }, start: { nodes: [n1] }";
 
 #[test(slow, needs(Kernel, Python))]
-fn a_quota_is_unknown_unless_only_a_fault_brings_it() {
+fn a_quota_is_a_limit_unless_only_a_fault_brings_it() {
     let limited = |habits: &str, declared: &str, rate: u32| {
         let rules = "http: { get: 'GET /get', put: 'GET /put/-/${value}' }";
         let keys = format!(
@@ -17,9 +17,7 @@ fn a_quota_is_unknown_unless_only_a_fault_brings_it() {
         run(&server(&format!("limits.py {habits}"), &client, &keys), "--exact")
     };
     for declared in ["429", ""] {
-        let ended = limited("quota", declared, 80).code(2);
-        says(&ended, "no requests left");
-        says(&ended, "set a `rate`");
+        says(&limited("quota", declared, 80).code(0), "warning[limit-found] `get` worked after");
     }
     limited("quota", "429", 5).code(0);
     let client = "{ http: { get: 'GET /get', put: 'GET /put/-/${value}' }, refused: [429] }";
@@ -89,7 +87,7 @@ fn the_search_outwaits_the_window_after_a_restart() {
         run(&workload, &format!("--exact --fail-fast -n {runs}"))
     };
     says(&campaign("once", "auto").code(1), "before the next crash, and `may_lose` is 31s");
-    says(&campaign("", "9").code(0), "a crash may lose its last 31s");
+    says(&campaign("", "9 -v").code(0), "a crash may lose its last 31s");
 }
 
 #[test(slow, needs(Kernel, Python))]
@@ -142,7 +140,7 @@ fn a_window_that_excuses_everything_is_reported() {
     let campaign = |keys: &str, wait: &str| {
         let steps = format!("[send: {{ op: put }}, wait: {wait}, {KILL}]");
         let keys = format!("nodes: 1\nkeys: 1\nsteps: {steps}\n{keys}");
-        run(&server("habits.py store", STORE, &keys), "--exact --deny-warnings")
+        run(&server("habits.py store", STORE, &keys), "--exact --deny-warnings -v")
     };
     let keys = "may_lose: 2s\nchecks: [linearizable]";
     says(&campaign(keys, "1s").code(2), "[durability-untested]");

@@ -29,7 +29,7 @@ fn a_redirect_does_not_excuse_a_silent_leader() {
 
 #[test(slow, needs(Kernel, Python))]
 fn a_lease_ends_when_the_date_advances() {
-    says(&register("lease", RESTART, "").code(0), "note[date-advanced]");
+    says(&register("lease", RESTART, "-v").code(0), "note[date-advanced]");
     says(&register("keeps", RESTART, "").code(1), "the old process holds the lock");
     register("lease", &format!("{RESTART}\nrecovery: 5s"), "").code(1);
 }
@@ -45,15 +45,16 @@ fn the_baseline_does_not_use_up_a_quota() {
 fn a_quota_that_the_load_uses_up_is_no_violation() {
     let steps = "steps: [wait: 2s, kill: { nodes: [n1] }, start: { nodes: [n1] }]";
     let keys = format!("nodes: 1\nkeys: 1\nclients: 2\nrecovery: 2s\n{steps}");
-    says(&register("fills", &keys, "").code(2), "unknown[refused-without-faults]");
+    says(&register("fills", &keys, "").code(0), "warning[limit-found] `put` worked after");
 }
 
 #[test(slow, needs(Kernel, Python))]
-fn only_too_many_requests_is_excused_after_a_pause() {
+fn a_refusal_that_no_lighter_load_avoids_is_no_ban() {
     let steps = "steps: [wait: 1s, inject: { fault: { pause: { lasts: 4s } } }, wait: 5s]";
     let keys = format!("nodes: 1\nkeys: 1\nclients: 2\nrate: 20/s\nrecovery: 2s\n{steps}");
-    says(&register("bans 429", &keys, "").code(2), "requests queued up");
-    says(&register("bans 503", &keys, "").code(1), "recovery/did-not-serve");
+    for habits in ["bans 429", "bans 503"] {
+        says(&register(habits, &keys, "").code(1), "recovery/did-not-serve");
+    }
 }
 
 #[test(slow, needs(Kernel, Python))]

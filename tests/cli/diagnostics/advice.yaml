@@ -437,7 +437,8 @@ tested_by:
   log-buffered: logs::a_program_that_cannot_be_flushed_is_named_and_tried_with_a_terminal
   never-joined: defects::a_cluster_that_never_formed_is_unknown
   loss-unnoticed: defects::the_positive_control_warns_of_data_that_no_fault_reaches
-  refused-without-faults: deadlines::a_refusal_is_blamed_on_a_fault_only_after_a_control
+  refused-without-faults: defects::limits::an_expired_token_is_renewed_or_else_unknown
+  limit-found: bounds::a_lifetime_is_a_warning_that_can_be_allowed
 
 not_followed:
   never-responded: It advises an investigation, and no change.

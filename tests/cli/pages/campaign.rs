@@ -75,6 +75,7 @@ fn the_page_of_a_running_campaign_reloads_itself() {
         causes: Vec::new(),
         controls: Vec::new(),
         remarks: [].into(),
+        listings: [].into(),
         coverage: None,
         start,
         runs,

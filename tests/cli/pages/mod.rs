@@ -5,6 +5,7 @@ mod campaign;
 mod commands;
 mod explorer;
 mod firefox;
+mod nights;
 mod sound;
 mod story;
 mod tab;

@@ -186,6 +186,7 @@ impl Cluster<'_> {
         self.model.inject(self.now, order);
         match *order {
             Order::Start(node) => _ = self.down.remove(&node),
+            Order::AdvanceDate { by, .. } => self.model.advance_date(by),
             Order::Pause(node) => _ = self.paused.entry(node).or_default(),
             Order::Kill(node) | Order::Resume(node) => {
                 self.down.extend(matches!(order, Order::Kill(_)).then_some(node));

@@ -33,13 +33,22 @@ pub(super) fn trials(arguments: &Arguments) -> Vec<libtest_mimic::Trial> {
     ];
     for tens in 0..10 {
         let (name, needs) = (format!("matrix::campaigns_{tens}"), &[Need::Kernel, Need::Python]);
-        let test = move || Ok((tens * 10..tens * 10 + 10).try_for_each(campaign)?);
+        let test = move || Ok(campaigns(tens * 10..tens * 10 + 10)?);
         all.push(harness::trial(arguments, &name, Tier::Slow, needs, test));
     }
     all
 }
 
-/// An exact campaign of the program must find its defect, and must not blame a correct one.
+/// The seeds whose campaigns exit with 2, each with the reason.
+const UNKNOWN: &[(u64, &str)] = &[];
+
+fn campaigns(seeds: Range<u64>) -> Check {
+    let wrong = Vec::from_iter(seeds.filter_map(|seed| campaign(seed).err()));
+    ensure!(wrong.is_empty(), "{}", wrong.join("\n"));
+    Ok(())
+}
+
+/// An exact campaign of the program must exit with 1 if that has a defect, and otherwise with 0.
 fn campaign(seed: u64) -> Check {
     let (mut traits, home) = (Traits::sample(seed), Home::new());
     // The program loses its recent writes when n1 restarts, so no other node may accept any while that is dead.
@@ -49,11 +58,12 @@ fn campaign(seed: u64) -> Check {
     home.write("w.yaml", &traits.workload("exec /usr/bin/python3 -S service.py"));
     // A program that writes behind has no write that could deadlock on a full disk.
     traits.defect.take_if(|defect| *defect == Defect::Deadlocks && traits.writes_behind);
-    let codes: &[i32] = if traits.defect.is_some() { &[1, 2] } else { &[0, 2] };
+    let is_unknown = UNKNOWN.iter().any(|(own, _)| *own == seed);
+    let code = if is_unknown { 2 } else { i32::from(traits.defect.is_some()) };
     let ended =
         home.uncached("run w.yaml --exact -n auto --fail-fast --no-shrink -j 1 --seed 1", &[]);
     println!("seed {seed}: {}: {traits:?}", ended.status);
-    ensure!(ended.status.code().is_some_and(|code| codes.contains(&code)), "{traits:?}: {ended}");
+    ensure!(ended.status.code() == Some(code), "seed {seed}: {traits:?}: {ended}");
     Ok(())
 }
 
@@ -133,9 +143,14 @@ fn hold(seeds: Range<u64>) -> Check {
             (workload, plans)
         });
         let plan = Rng::stream(seed, "plan").pick(plans).unwrap().clone();
-        let (run, service) = execute(workload, &traits, plan);
-        let has_effect = took_effect(&traits, &run, &service);
+        let (run, service) = execute(workload, &traits, plan.clone());
+        let mut has_effect = took_effect(&traits, &run, &service);
         let case = examined(workload, &traits, run);
+        // A repetition with less has the verdict, and leaves its later episodes to other runs.
+        if case.plan != plan && status(&case) == Status::Valid {
+            let (repetition, service) = execute(workload, &traits, case.plan.clone());
+            has_effect = took_effect(&traits, &repetition, &service);
+        }
         let found = status(&case);
         *counts.entry((traits.defect.is_some(), has_effect, found)).or_insert(0) += 1;
         if (traits.defect.is_none() && found == Status::Invalid)

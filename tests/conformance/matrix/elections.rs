@@ -141,6 +141,7 @@ fn execute(plan: &Plan, story: &str) -> Recorded {
             after,
             unfinished,
             writes: 0,
+            only_refused: Default::default(),
         },
     );
     execution

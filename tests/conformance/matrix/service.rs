@@ -249,12 +249,13 @@ impl Service {
         let is_asked = |(key, element): &(Value, Value)| {
             *key == op.key && (self.traits.api != Api::Submit || *element == op.value)
         };
+        let first = if self.traits.api == Api::Submit { op.value.clone() } else { Value::Nil };
         let entries = |data: &'_ Data| {
-            let of_key =
-                data.range((op.key.clone(), Value::Nil)..).take_while(|(at, _)| at.0 == op.key);
+            let asked = data.range((op.key.clone(), first.clone())..);
             Vec::from_iter(
-                of_key
-                    .filter(|(at, (_, written))| is_asked(at) && is_alive(*written))
+                asked
+                    .take_while(|(at, _)| is_asked(at))
+                    .filter(|(_, (_, written))| is_alive(*written))
                     .map(|(at, (value, _))| (at.clone(), value.clone())),
             )
         };

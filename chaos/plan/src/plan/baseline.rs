@@ -26,6 +26,11 @@ pub struct Baseline {
 }
 
 impl Plan {
+    /// Whether no operation may precede the first fault, so that another execution has shown which operations work.
+    pub fn starts_without_survey(&self) -> bool {
+        self.schedule.start.is_empty && !self.baseline.required.is_empty()
+    }
+
     /// Skips the wait for the initial writes to outlive a long `may_lose` window, unless `setup` writes data to keep.
     pub fn skip_long_window(&mut self) {
         let is_long =

@@ -23,6 +23,8 @@ pub struct Wait {
     pub keeps_date: bool,
     /// Whether a re-execution without faults kept its data when the date advanced, so that expiry explains no loss.
     pub survives_date_jump: bool,
+    /// Whether each operation must succeed once after the faults, because a control did not get its declared refusal.
+    pub needs_success: bool,
 }
 
 /// The extra time for which a run waits for its cluster after `recovery` has passed, to tell slow from dead.
@@ -72,6 +74,7 @@ impl Wait {
             ends_at_violation: self.ends_at_violation && present.ends_at_violation,
             keeps_date: self.keeps_date,
             survives_date_jump: self.survives_date_jump,
+            needs_success: self.needs_success,
             ..present
         }
     }

@@ -71,6 +71,9 @@ struct Round {
     restored: Pass,
     /// The pairs of operation and node that have reached the required streak of successes. When tried again, one success suffices.
     proven: BTreeSet<(&'static str, NodeId)>,
+    /// The operations that have succeeded, and those with a declared refusal that first occurred after the faults.
+    succeeded: BTreeSet<&'static str>,
+    newly_refused: BTreeSet<&'static str>,
 }
 
 /// The results so far of the consecutive requests that try one operation at one node.
@@ -98,17 +101,24 @@ impl<'a> Survey<'a> {
                 trials.extend(operations.iter().map(|operation| (node, *operation)));
             }
         }
+        let (mut baseline, mut queue) = (Pass::new(), VecDeque::from(trials.clone()));
+        if plan.starts_without_survey() {
+            queue.clear();
+            for sample in &plan.baseline.required {
+                baseline.entry(sample.probe.clone()).or_default().push(sample.clone());
+            }
+        }
         (!trials.is_empty() && !plan.load.final_reads.is_empty()).then(|| Survey {
             plan,
             probe: shown.and(probe),
             values: Values::new(plan.nodes, 1).above(plan.baseline.values_above),
             rng: Rng::stream(plan.id.seed, "baseline"),
-            baseline: Pass::new(),
+            baseline,
             streak: streak_length(plan),
             is_flaky: false,
             served: BTreeSet::new(),
             refusals: BTreeMap::new(),
-            round: Round { began: now, queue: trials.clone().into(), ..Round::default() },
+            round: Round { began: now, queue, ..Round::default() },
             trials,
             has_aged: plan.schedule.start.stays_recent,
             pass_began: now,
@@ -157,6 +167,9 @@ impl<'a> Survey<'a> {
 
     /// When to try all operations again before the faults. None if the baseline (the record of what works without faults) is complete.
     pub(super) fn next_baseline_pass(&mut self, now: Nanos) -> Option<Nanos> {
+        if self.plan.starts_without_survey() {
+            return None;
+        }
         let has_settled = self.has_settled(now);
         // A crash may lose all writes within the `may_lose` window, so wait until the survey's first writes are older than that window.
         if let Some(window) = self.plan.oracle.allowed_loss.and_then(AllowedLoss::window)
@@ -221,7 +234,8 @@ impl<'a> Survey<'a> {
                     self.served.contains(&(node, operation.f));
             }
         }
-        let works = is_ok || refusal.is_some_and(|kind| self.refusals.get(&kind) != Some(&false));
+        self.round.succeeded.extend(is_ok.then_some(operation.f));
+        let works = is_ok || refusal.is_some_and(|kind| self.excuses(&kind));
         let Round {
             written, sums, was_refused, streak, tries_once, follows_faults, proven, ..
         } = &mut self.round;
@@ -269,6 +283,15 @@ impl<'a> Survey<'a> {
         if streak.length >= needed || streak.failures.len() > tolerated {
             self.end_trial(needed);
         }
+    }
+
+    /// Whether a declared refusal of an operation counts as a success.
+    fn excuses(&mut self, refusal @ (f, _): &(&'static str, String)) -> bool {
+        if let Some(is_success) = self.refusals.get(refusal) {
+            return *is_success;
+        }
+        self.round.newly_refused.insert(f);
+        !self.plan.schedule.wait.needs_success || self.round.succeeded.contains(f)
     }
 
     /// Records the result of an operation that only follows another, such as `ack` or `release`.
@@ -354,7 +377,11 @@ impl<'a> Survey<'a> {
         let [before, after] =
             [&self.baseline, &pass].map(|all| all.values().flatten().cloned().collect());
         let Round { began, writes, .. } = self.round;
-        Samples { before, after, writes, ..Samples::new(Stage::Operations, began, now) }
+        let refused = self.round.newly_refused.difference(&self.round.succeeded);
+        let served = refused.filter(|f| self.served.iter().any(|(_, own)| own == *f));
+        let only_refused = served.map(|f| (*f).to_owned()).collect();
+        let samples = Samples::new(Stage::Operations, began, now);
+        Samples { before, after, writes, only_refused, ..samples }
     }
 }
 

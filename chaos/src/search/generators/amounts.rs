@@ -8,6 +8,7 @@
 use super::{Finished, PlanGenerator, Proposal};
 use crate::client::padding;
 use crate::experiment::growth::FACTOR;
+use crate::experiment::limits::Amount as Bound;
 use crate::faults::Fault;
 use crate::plan::AllowedLoss;
 use crate::search::ledger::{EntryId, RUN, Status};
@@ -44,6 +45,20 @@ enum Amount {
 }
 
 impl Amount {
+    /// Whether this step of the quantity exceeds a bound that keeps runs within the system's limits.
+    fn exceeds(self, step: usize, bound: Bound) -> bool {
+        let times = FACTOR.pow(step as u32);
+        match (self, bound) {
+            (Amount::Writes, Bound::Operations(most)) => FIRST_WRITES * times > most,
+            (Amount::Bytes, Bound::Operations(_)) => true,
+            (Amount::Idleness, Bound::Age(most)) => FIRST_TIME * times > most,
+            (Amount::Window(_, time) | Amount::Outage(_, time), Bound::Age(most)) => {
+                time * times > most
+            }
+            _ => false,
+        }
+    }
+
     /// The node role whose shortest outages may share a run with this one. Replicas need a whole run to catch up.
     fn shared_role(self, state: &State) -> Option<NodeId> {
         let Amount::Outage(index, FIRST_TIME) = self else { return None };
@@ -193,10 +208,14 @@ impl Amounts {
             Some((cost * FACTOR.pow(step.saturating_sub(known) as u32), ladder, step))
         });
         // Try the smallest size of every quantity first. Then go by cost, with unmeasured costs last.
-        steps.min_by_key(|(cost, ladder, step)| match ladder.measured {
-            _ if *step == 0 => 0,
-            Some(_) => *cost,
-            None => u64::MAX,
+        steps.min_by_key(|(cost, ladder, step)| {
+            let rank = match ladder.measured {
+                _ if *step == 0 => 0,
+                Some(_) => *cost,
+                None => u64::MAX,
+            };
+            // Earlier nights may have done all steps that precede an optional one.
+            (state.has_memory && state.ledger[ladder.steps[*step]].is_optional(), rank)
         })
     }
 }
@@ -231,6 +250,13 @@ impl PlanGenerator for Amounts {
             self.add_bytes(state, size);
         }
         for ladder in &mut self.0 {
+            for (step, id) in ladder.steps.iter().enumerate() {
+                let has_passed = state.ledger[*id].status == Status::Tried
+                    && (progress.limits.is_empty() || !run.tries.contains(id));
+                if !has_passed && state.bounds().any(|bound| ladder.amount.exceeds(step, bound)) {
+                    state.ledger.set(*id, Status::Excluded);
+                }
+            }
             let Some(step) = ladder.steps.iter().position(|id| run.tries.contains(id)) else {
                 continue;
             };

@@ -6,6 +6,7 @@ mod ending;
 mod outages;
 pub(super) mod points;
 pub(super) mod random;
+pub(super) mod reference;
 mod sequences;
 pub(super) mod situations;
 
@@ -71,5 +72,6 @@ pub(super) fn open(state: &mut State) -> Vec<Share> {
     // Random runs get more weight if scripts cannot inject some faults, or cannot aim at a hosted protocol's events.
     let weight = if super::listed::are_all(state) { 2 } else { 12 };
     shares.push(random::open(state, weight, !shares.is_empty()));
+    shares.extend(reference::open(state));
     shares
 }

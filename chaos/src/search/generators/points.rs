@@ -16,6 +16,7 @@ use crate::plan::{Io, IoPoint};
 use crate::search::actions::{Action, is_action};
 use crate::search::ledger::{EntryId, RUN};
 use crate::search::listed::{ListedFault, role_of};
+use crate::search::memory::Discovery;
 use crate::search::schedule::Share;
 use crate::search::situation::{self, Cause, Data, Episode, Moment, Situation, Victim, Watch};
 use crate::search::state::State;
@@ -49,8 +50,18 @@ struct Points {
     children: Children,
 }
 
-pub(in crate::search) fn open(state: &State) -> Option<Share> {
-    let points = Points { classes: Vec::new(), children: Children::new(state)? };
+pub(in crate::search) fn open(state: &mut State) -> Option<Share> {
+    let mut points = Points { classes: Vec::new(), children: Children::new(state)? };
+    for Discovery { sighting, data, action } in std::mem::take(&mut state.recalled) {
+        let index = state.actions.iter().position(|own| Some(&own.name) == action.as_ref());
+        // The workload may have changed since.
+        let is_possible = index.is_some() == action.is_some()
+            && (1..=state.workload.nodes).contains(&sighting.node.0)
+            && limits::of_data(&state.workload, state.world, data).is_none();
+        if is_possible {
+            points.add(state, &sighting, data, index);
+        }
+    }
     let has_scripts = state.faults.iter().any(|fault| fault.has_episodes) || applies(state);
     Some(Share::new(NAME, if has_scripts { 3 } else { 6 }, points))
 }
@@ -99,8 +110,17 @@ impl Points {
                 }
             }
         }
+        let known = self.classes.len();
         for class in classes {
             self.add_class(state, class);
+        }
+        let entries =
+            Vec::from_iter(self.classes[known..].iter().flat_map(|new| new.entries.clone()));
+        if !entries.is_empty() {
+            let action = action.map(|index| state.actions[index].name.clone());
+            state
+                .discoveries
+                .push((Discovery { sighting: sighting.clone(), data, action }, entries));
         }
     }
 

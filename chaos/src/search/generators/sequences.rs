@@ -37,11 +37,17 @@ pub(super) fn open(state: &mut State, family: Family, weight: u64) -> Option<Sha
 
 impl PlanGenerator for Sequences {
     fn propose(&mut self, state: &State, seed: u64) -> Option<Proposal> {
+        let entry = state.ledger.next(self.name);
+        // Over several nights, an entry's number selects its sequence. The first pass of the deck differs from later ones.
+        let listed = entry.filter(|_| state.has_memory).map(|id| &state.ledger[id]);
+        let turn = listed.map_or(self.turn, |entry| {
+            entry.number
+                + entry.earlier.map_or(0, |attempt| attempt.night * scripts::DECK.len() as u64)
+        });
         let plan = |workload: &Workload| {
             let scripts = Scripts { workload, world: state.world, points: &self.points };
-            scripts.plan(self.family, self.turn, seed)
+            scripts.plan(self.family, turn, seed)
         };
-        let entry = state.ledger.next(self.name);
         let plan = plan(&state.unexplained(seed)).or_else(|| plan(&state.workload));
         self.turn += u64::from(plan.is_some());
         (plan.is_some() || entry.is_some()).then(|| Proposal::new(self.name, plan, entry))

@@ -79,6 +79,10 @@ fn initial(state: &State) -> Vec<Listed> {
             _ => (2, None),
         }
     });
+    // After the sweep, each seed begins at another place, so that short campaigns do not all try the same pairs.
+    let mut pairs = Vec::from_iter(all.extract_if(.., |listed| listed.tier == Tier::Pair));
+    Rng::stream(state.scope.seed, "pairs").shuffle(&mut pairs);
+    all.extend(pairs);
     all
 }
 
@@ -187,7 +191,10 @@ impl PlanGenerator for Situations {
             (state.is_suspect(&state.faults[situation.fault]), *tier, situation.setting())
         };
         let pending = self.entries.iter().filter(|(id, _)| state.ledger.is_pending(**id));
-        let first = pending.clone().map(|(_, listed)| listed).min_by_key(|listed| rank(listed));
+        let first = pending.clone().map(|(_, listed)| listed).min_by_key(|listed| {
+            let (is_suspect, tier, (data, load)) = rank(listed);
+            (is_suspect, tier, data, (tier != Tier::Pair).then_some(load))
+        });
         if let Some((id, indexes)) =
             self.actions.iter().find(|(id, _)| state.ledger.is_pending(**id))
             && (indexes.len() == 1 || first.is_none_or(|first| first.tier != Tier::Sweep))

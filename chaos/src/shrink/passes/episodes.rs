@@ -4,9 +4,9 @@
 //! remaining episodes is short, and likely to fail too. If it passes, the plan keeps its script.
 
 use super::Shrinker;
+use crate::experiment::vary::episodes_begun;
 use crate::plan::script::{Act, ScriptStep};
 use crate::plan::{Plan, PlanKind};
-use crate::search::episodes_begun;
 use crate::shrink::failed::Failed;
 use crate::shrink::shrinker::SCHEDULES;
 

@@ -160,7 +160,7 @@ pub fn finish(
         ..driven
     });
     execution.facts.declared = declared;
-    if execution.trouble.is_none() && !is_proven {
+    if execution.trouble.is_none() && !is_proven && !plan.starts_without_survey() {
         execution.trouble = cluster.context.launcher.software().doubt(&execution);
     }
     let secrets = cluster.context.launcher.secrets(&cluster.context.site);

@@ -111,13 +111,16 @@ pub struct Samples {
     /// How many writes it sent after the faults, up to the last that succeeded. The history may lack them.
     #[serde(default, skip_serializing_if = "crate::plan::stored::is_default")]
     pub writes: u32,
+    /// The operations that succeeded before the faults, and afterwards only got a refusal that the workload declares.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub only_refused: BTreeSet<String>,
 }
 
 impl Samples {
     /// A record without samples.
     pub fn new(stage: Stage, began: Nanos, settled: Nanos) -> Samples {
-        let (before, after, unfinished) = Default::default();
-        Samples { stage, began, settled, before, after, unfinished, writes: 0 }
+        let (before, after, unfinished, only_refused) = Default::default();
+        Samples { stage, began, settled, before, after, unfinished, writes: 0, only_refused }
     }
 
     pub fn all(execution: &Recorded) -> impl Iterator<Item = (&Stamp, Samples)> {
@@ -152,15 +155,8 @@ impl Samples {
         unfinished: &[NodeId],
     ) -> Recorded {
         let (began, time) = (Nanos::from_secs(1), Nanos::from_secs(4));
-        let samples = Samples {
-            stage,
-            began,
-            settled: time,
-            before,
-            after,
-            unfinished: unfinished.iter().copied().collect(),
-            writes: 0,
-        };
+        let unfinished = unfinished.iter().copied().collect();
+        let samples = Samples { before, after, unfinished, ..Samples::new(stage, began, time) };
         let mut execution = Recorded::default();
         execution.phases.healed = Some(began);
         execution.record(time, NodeId(1), samples);

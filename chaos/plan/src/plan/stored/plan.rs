@@ -137,6 +137,8 @@ struct BaselineFile {
     keeps_date: bool,
     #[serde(skip_serializing_if = "is_default")]
     survives_date_jump: bool,
+    #[serde(skip_serializing_if = "is_default")]
+    needs_success: bool,
 }
 
 fn get() -> String {
@@ -229,6 +231,7 @@ impl BaselineFile {
             awaits_convergence: wait.awaits_convergence,
             keeps_date: wait.keeps_date,
             survives_date_jump: wait.survives_date_jump,
+            needs_success: wait.needs_success,
             whole_wait: wait.whole_limit,
             observe: start.observe,
             starts_empty: start.is_empty,
@@ -256,6 +259,7 @@ impl BaselineFile {
                 awaits_convergence: self.awaits_convergence,
                 keeps_date: self.keeps_date,
                 survives_date_jump: self.survives_date_jump,
+                needs_success: self.needs_success,
                 whole_limit: self.whole_wait,
             },
             ignores_roles: self.ignores_roles,
@@ -402,7 +406,7 @@ mod tests {
     #[test]
     fn each_switch_of_a_file_survives_the_conversion() {
         let switches = "ends_at_violation awaits_convergence tries_each_node survives_death can_boot starts_empty \
-            starts_upgraded stays_recent ignores_roles keeps_date survives_date_jump";
+            starts_upgraded stays_recent ignores_roles keeps_date survives_date_jump needs_success";
         for switch in switches.split_whitespace() {
             let baseline = json!({
                 "keys": ["k"], "operations": ["put"], "values_above": 1, "streak": 2, "concurrency": 3, "timed_keys": 4,
