@@ -24,7 +24,9 @@ mod state;
 mod tests;
 
 pub use feedback::{Progress, RunResult, feedback};
-pub use generators::reference::{NAME as REFERENCE, ROUNDS as REFERENCE_ROUNDS, Reference};
+pub use generators::reference::{
+    NAME as REFERENCE, ROUNDS as REFERENCE_ROUNDS, Reference, is_reference,
+};
 pub use generators::situations::{NAME as LIST, SWEEP, sweep_length};
 pub use memory::{Listing, Memory};
 pub use new_points::PointsBefore;

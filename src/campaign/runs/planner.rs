@@ -10,7 +10,7 @@ use crate::record::{Listings, RunRecord};
 use chaos::diagnostic::Diagnostic;
 use chaos::experiment::{Probe, values};
 use chaos::plan::Plan;
-use chaos::search::{self, Progress, REFERENCE, RunResult, Scope, Search, Slot};
+use chaos::search::{self, Progress, RunResult, Scope, Search, Slot, is_reference};
 use chaos::workload::Workload;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -175,11 +175,8 @@ impl<'a> Planner<'a> {
         // A plan that was derived from an earlier run already has that run's boot seed and virtual machine settings.
         if plan.exact.boot.is_none() {
             // The reference run gets the ordinary machine of a first run, which is the same in every night.
-            let is_reference =
-                plan.id.lineage.as_ref().is_some_and(|own| own.strategy == REFERENCE);
-            plan = self
-                .spec
-                .assign_boot(plan, if is_reference { Turn { number: 0, ..turn } } else { turn });
+            let turn = if is_reference(&plan) { Turn { number: 0, ..turn } } else { turn };
+            plan = self.spec.assign_boot(plan, turn);
             if let Some(boot) = &mut plan.exact.boot {
                 boot.disks = boot.disks.max(search.disks());
             }

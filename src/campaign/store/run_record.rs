@@ -19,7 +19,7 @@ use chaos::facts::notes::SuiteResult;
 use chaos::faults::before_drill;
 use chaos::plan::{Machine, Plan};
 use chaos::search::Progress;
-use chaos::search::REFERENCE;
+use chaos::search::is_reference;
 use chaos::world::WorldKind;
 use chaos_checker::EventType;
 use chaos_node::Nanos;
@@ -68,8 +68,7 @@ impl Store<'_> {
         let status = Status::of(&outcomes);
         let is_valid = status == Status::Valid;
         // An open finding in the reference run must not end the comparison of nights.
-        let is_reference = plan.id.lineage.as_ref().is_some_and(|own| own.strategy == REFERENCE);
-        let is_timed = is_valid || (is_reference && status == Status::Invalid);
+        let is_timed = is_valid || (is_reference(plan) && status == Status::Invalid);
         let recoveries = if is_timed { recoveries(plan, execution) } else { Vec::new() };
         let diagnostics = diagnostics(plan, execution, status, &recoveries);
         RunRecord {

@@ -30,6 +30,11 @@ pub struct Reference {
     pub latency: Option<Nanos>,
 }
 
+/// Whether this is the plan of a night's reference run.
+pub fn is_reference(plan: &Plan) -> bool {
+    plan.id.lineage.as_ref().is_some_and(|lineage| lineage.strategy == NAME)
+}
+
 struct Once {
     is_done: bool,
 }
