@@ -6,9 +6,11 @@
 mod cases;
 mod findings;
 mod line_coverage;
+mod notes;
 mod passed;
 mod progress;
 mod summary;
+mod table;
 
 use super::words;
 use crate::record::{
@@ -30,7 +32,8 @@ use std::sync::mpsc::{self, RecvTimeoutError, Sender};
 use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::{Duration, Instant};
-use summary::{Detail, Part, table};
+use summary::Detail;
+use table::{Part, table};
 
 /// Failures that are reported as they are found; all are in the summary.
 const REPORTED_AT_ONCE: u64 = 5;

@@ -1,6 +1,6 @@
 //! How far a campaign is, in a line or two.
 
-use super::summary::Part;
+use super::table::Part;
 use crate::record::{CampaignStart, RunRecord, Tally};
 use crate::report::words;
 use chaos::driver::RunStatus;

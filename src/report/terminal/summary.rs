@@ -1,24 +1,26 @@
-//! The summary at the end of a campaign, and the table of its workloads, the worst first.
+//! The summary at the end of a campaign.
 
 use super::cases::own_tests;
 use super::findings::findings;
+use super::notes::{diagnostics, folded};
 use super::passed;
+use super::table::{DULL, parts, table};
 use crate::record::{
     CampaignEnd, Expectation, FaultCounts, FixVerdict, NotReproduced, OperationCounts, Recurrence,
-    Reported, RunRecord, Spans, State, Status, Tally, TotalCosts, WorkloadStart,
+    Spans, State, Status, Tally, TotalCosts,
 };
 use crate::report::{checks, night, recoveries, search, words};
 use crate::shell::quoted;
 use chaos::check::ViolationKind;
 use chaos::client::GaveUp;
-use chaos::diagnostic::{Diagnostic, Severity};
+use chaos::diagnostic::Severity;
 use chaos::experiment::verification::Verification;
 use chaos::facts::notes::ServiceKind;
 use chaos::text;
 use chaos::text::Paint;
 use chaos_node::Nanos;
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::path::Path;
 
@@ -97,7 +99,7 @@ pub(super) fn summary(end: &CampaignEnd, detail: Detail, paint: Paint) -> String
 }
 
 /// Then the summary ends with the findings, what to do next, and the totals.
-fn has_new_finding(end: &CampaignEnd) -> bool {
+pub(super) fn has_new_finding(end: &CampaignEnd) -> bool {
     end.findings().iter().any(|finding| finding.state == State::New)
 }
 
@@ -193,117 +195,6 @@ fn ratio(tester: Nanos, nodes: Nanos) -> String {
         Nanos::ZERO => "–".to_owned(),
         _ => format!("{:.2}", tester.as_secs_f64() / nodes.as_secs_f64()),
     }
-}
-
-/// Prints the diagnostics that need attention, and returns the other notes.
-fn diagnostics<'a>(
-    out: &mut String,
-    end: &'a CampaignEnd,
-    detail: Detail,
-    paint: Paint,
-) -> Vec<Reported<'a>> {
-    let is_unknown = end.status() == Status::Unknown;
-    let (mut notes, mut all): (Vec<_>, Vec<_>) =
-        end.diagnostics().into_iter().partition(|reported| {
-            let note = &reported.diagnostic;
-            let may_explain = explains_failure(note) || (is_unknown && !is_standing(note));
-            detail == Detail::Brief && reported.severity == Severity::Note && !may_explain
-        });
-    let is_brief = detail != Detail::Verbose && has_new_finding(end);
-    notes.retain(|reported| !(is_brief && is_of_search(&reported.diagnostic)));
-    // One interruption leaves several steps unfinished, and their advice is the same.
-    let is_unfinished =
-        |diagnostic: &Diagnostic| matches!(diagnostic, Diagnostic::Unfinished { .. });
-    if detail != Detail::Verbose {
-        all.dedup_by(|later, first| {
-            is_unfinished(&later.diagnostic) && is_unfinished(&first.diagnostic)
-        });
-    }
-    if !all.is_empty() {
-        let _ = writeln!(out);
-    }
-    for reported in &all {
-        let label = words::label(reported);
-        let _ = match reported.severity {
-            Severity::Note => writeln!(out, "{}", paint.bold(&label)),
-            Severity::Warning | Severity::Unknown => writeln!(out, "{}", paint.doubtful(&label)),
-        };
-        for line in text::wrapped(&words::diagnostic(reported, end), WIDTH - 2) {
-            let _ = writeln!(out, "  {line}");
-        }
-        let _ = match reported.example {
-            Some(RunRecord { folder: Some(folder), .. }) => {
-                writeln!(out, "    look    chaos open {}", shown(&end.start.out.join(folder)))
-            }
-            Some(run) => writeln!(out, "    repeat  {}", text::one_line(&run.replay)),
-            None => Ok(()),
-        };
-    }
-    notes
-}
-
-/// A line for what the search has tried, and one with the codes of all other notes.
-fn folded(out: &mut String, notes: &[Reported<'_>], end: &CampaignEnd) {
-    let mut names = BTreeSet::new();
-    for note in notes {
-        let of = note.workload.filter(|_| end.start.workloads.len() > 1);
-        let of = of.map_or_default(|name| format!("{name}: "));
-        match note.diagnostic {
-            // The headline of a night counts all nights.
-            Diagnostic::SituationsLeft { .. } | Diagnostic::SituationsTried { .. }
-                if end.start.memory.is_some() => {}
-            Diagnostic::SituationsLeft { tried, total, runs, .. } => {
-                let rest = match end.start.runs {
-                    Some(_) => "`-n auto` tries the rest in",
-                    None => "the rest would have taken",
-                };
-                let runs = words::count(runs, "run");
-                labelled(
-                    out,
-                    "search",
-                    &[format!("{of}{tried} of {total} situations; {rest} about {runs}")],
-                );
-            }
-            Diagnostic::SituationsTried { tried, total, .. } => {
-                labelled(out, "search", &[format!("{of}{tried} of {total} situations")]);
-            }
-            Diagnostic::AmountsTried { .. } if end.status() == Status::Valid => {
-                labelled(out, "limits", &[format!("{of}{}", note.diagnostic)]);
-            }
-            _ => _ = names.insert(note.diagnostic.code().name.to_owned()),
-        }
-    }
-    let mut names = Vec::from_iter(names);
-    if let Some(last) = names.last_mut() {
-        *last += " (see `-v` or the report)";
-    }
-    labelled(out, "notes", &names);
-}
-
-/// Whether a note follows from the workload or from the search, and so says nothing about this campaign's result.
-fn is_standing(note: &Diagnostic) -> bool {
-    is_of_search(note)
-        || note.is_unreached()
-        || matches!(note, Diagnostic::FsyncUntested | Diagnostic::NotChecked { .. })
-}
-
-fn is_of_search(note: &Diagnostic) -> bool {
-    matches!(
-        note,
-        Diagnostic::SituationsLeft { .. }
-            | Diagnostic::SituationsTried { .. }
-            | Diagnostic::AmountsTried { .. }
-            | Diagnostic::SearchLimited { .. }
-    )
-}
-
-fn explains_failure(note: &Diagnostic) -> bool {
-    matches!(
-        note,
-        Diagnostic::SuspectNodes { .. }
-            | Diagnostic::NodesUnconnected { .. }
-            | Diagnostic::AlwaysFails { .. }
-    )
 }
 
 fn unknowns(out: &mut String, end: &CampaignEnd, paint: Paint) {
@@ -552,119 +443,13 @@ fn sums(tally: &Tally, end: &CampaignEnd, paint: Paint) -> String {
     }
 }
 
-/// More workloads without a failure than this are one row.
-const DULL: usize = 3;
-
-/// Characters of a workload's name.
-const LONGEST_NAME: usize = 36;
-
-/// A workload with its runs so far.
-#[derive(Clone, Debug, Default)]
-pub(super) struct Part {
-    pub(super) name: String,
-    pub(super) tally: Tally,
-    /// The seeds of running runs.
-    pub(super) running: BTreeSet<u64>,
-}
-
-impl Part {
-    pub(super) fn new(name: &str) -> Part {
-        Part { name: name.to_owned(), ..Part::default() }
-    }
-
-    pub(super) fn ended(&mut self, run: &RunRecord) {
-        self.running.remove(&run.seed);
-        self.tally.add(run);
-    }
-}
-
-fn parts(end: &CampaignEnd) -> Vec<Part> {
-    let part = |workload: &WorkloadStart| {
-        let tally = end.runs.part(&workload.name).map(|part| part.tally.clone());
-        Part { tally: tally.unwrap_or_default(), ..Part::new(&workload.name) }
-    };
-    end.start.workloads.iter().map(part).collect()
-}
-
-/// At most `lines` lines, heading included.
-pub(super) fn table(parts: &[Part], lines: usize, paint: Paint) -> Vec<String> {
-    let mut sorted: Vec<&Part> = parts.iter().collect();
-    sorted.sort_by_key(|part| Reverse((part.tally.invalid, part.tally.unknown)));
-    let width = parts.iter().map(|part| name(part).chars().count()).max().unwrap_or(0).max(8);
-    let under_way = parts.iter().any(|part| !part.running.is_empty());
-    let current = if under_way { "  current" } else { "" };
-    let heading = format!(
-        "  {:<width$}  {:>8}  {:>7}  {:>7}  {:>18}{current}",
-        "workload", "done", "failed", "unknown", "run time"
-    );
-    // After the end, all workloads without a failure are one row.
-    let calm = |part: &&Part| part.tally.invalid + part.tally.unknown == 0;
-    let dull = if under_way { 0 } else { sorted.iter().filter(|part| calm(part)).count() };
-    let interesting = if dull > DULL { sorted.len() - dull } else { sorted.len() };
-    let shown = match lines.saturating_sub(1) {
-        room if room >= interesting => interesting,
-        room => room.saturating_sub(1),
-    };
-    let mut rows = vec![heading];
-    rows.extend(sorted[..shown].iter().map(|part| workload_row(part, width, paint)));
-    let rest = &sorted[shown..];
-    match rest.iter().all(calm) && !under_way {
-        _ if rest.is_empty() => {}
-        true => {
-            let runs = words::count(rest.iter().map(|part| part.tally.runs()).sum(), "run");
-            rows.push(format!("  and {} more, all valid in {runs}", rest.len()));
-        }
-        false => rows.push(format!("  and {} more", rest.len())),
-    }
-    rows
-}
-
-fn workload_row(part: &Part, width: usize, paint: Paint) -> String {
-    let Tally { invalid, unknown, .. } = part.tally;
-    let name = format!("{:<width$}", name(part));
-    let name = match (invalid, unknown) {
-        (0, 0) => name,
-        (0, _) => paint.doubtful(&name),
-        _ => paint.bad(&name),
-    };
-    let time = match part.tally.runs() {
-        0 => "–".to_owned(),
-        _ => words::run_time(&part.tally),
-    };
-    let done = words::grouped(part.tally.runs());
-    let (invalid, unknown) = (words::grouped(invalid), words::grouped(unknown));
-    let current = seeds(&part.running);
-    format!("  {name}  {done:>8}  {invalid:>7}  {unknown:>7}  {time:>18}{current}")
-}
-
-fn name(part: &Part) -> String {
-    text::shortened(&text::one_line(&part.name), LONGEST_NAME).into_owned()
-}
-
-/// The oldest first, because one that hangs is among them.
-fn seeds(running: &BTreeSet<u64>) -> String {
-    let first = running.first().map_or_default(|seed| format!("  {seed}"));
-    match running.len() {
-        0 | 1 => first,
-        all => format!("{first} +{}", all - 1),
-    }
-}
-
 #[cfg(test)]
 mod tests {
-    use super::{CampaignEnd, Part, RunRecord, summary, table};
+    use super::{CampaignEnd, summary};
+    use crate::record::RunRecord;
     use crate::report::sample;
+    use chaos::diagnostic::Diagnostic;
     use chaos::text::Paint;
-
-    fn parts() -> Vec<Part> {
-        let mut parts: Vec<Part> = ["calm", "doubtful", "broken", "new"].map(Part::new).into();
-        let runs = sample::runs(&sample::campaign());
-        parts[0].ended(&runs[0]);
-        parts[1].ended(&runs[6]);
-        runs.iter().for_each(|run| parts[2].ended(run));
-        parts[2].running.extend([30, 31, 32]);
-        parts
-    }
 
     fn statistics(end: &CampaignEnd) -> String {
         let mut text = String::new();
@@ -706,7 +491,7 @@ mod tests {
     fn only_a_campaign_with_a_number_of_runs_is_advised_to_use_auto() {
         let mut end = sample::campaign();
         let diagnostic =
-            super::Diagnostic::SituationsLeft { tried: 3, total: 9, runs: 4, examples: Vec::new() };
+            Diagnostic::SituationsLeft { tried: 3, total: 9, runs: 4, examples: Vec::new() };
         let workload = end.start.workloads[0].name.clone();
         end.remarks.insert(crate::record::Remark { workload, diagnostic });
         let text = summary(&end, super::Detail::Brief, Paint::new(false));
@@ -719,19 +504,5 @@ mod tests {
             let text = summary(&end, super::Detail::Brief, Paint::new(false));
             assert!(text.contains(&format!("3 of 9 situations; {rest} about 4 runs\n")), "{text}");
         }
-    }
-
-    #[test]
-    fn the_worst_come_first_and_the_others_stay_in_order() {
-        let rows = table(&parts(), 100, Paint::new(false));
-        let names: Vec<_> = rows.iter().map(|row| row.split_whitespace().next().unwrap()).collect();
-        assert_eq!(names, ["workload", "broken", "doubtful", "calm", "new"]);
-        assert!(rows[1].ends_with("  30 +2"), "{rows:#?}");
-    }
-
-    #[test]
-    fn what_does_not_fit_is_counted() {
-        let rows = table(&parts(), 4, Paint::new(false));
-        assert_eq!((rows.len(), rows[3].as_str()), (4, "  and 2 more"));
     }
 }
