@@ -76,7 +76,10 @@ pub(super) fn details(night: &Night<'_>, end: &CampaignEnd) -> Vec<String> {
         Life::StaysFixed(_) => format!("{id}: {}", life(*own)),
         _ => format!("{id}: {}, and no fix is verified", life(*own)),
     });
-    night.slowdowns.iter().map(|own| slowdown(own, end)).chain(unseen).collect()
+    // A cache of CI may be gone, or `--read-state` may name the wrong folder.
+    let first = (night.number == 1).then(|| "the state has no earlier night".to_owned());
+    let slowdowns = night.slowdowns.iter().map(|own| slowdown(own, end));
+    first.into_iter().chain(slowdowns).chain(unseen).collect()
 }
 
 /// A campaign compared with the earlier ones of its state.

@@ -55,6 +55,12 @@ fn a_ban_passes_if_it_ends_whatever_its_status() {
 }
 
 #[test(slow, needs(Kernel, Python))]
+fn a_ban_passes_even_if_the_health_checks_provoke_it() {
+    says(&campaign("ban-early-429", "429", PAUSE, "").code(0), "under the full load");
+    says(&campaign("ban-early-429 bans-for-good", "429", PAUSE, "").code(1), "✗ recovery");
+}
+
+#[test(slow, needs(Kernel, Python))]
 fn an_accepted_finding_also_covers_a_restart_before_the_first_write() {
     let keys = format!("{KILL}\nrate: 5/s\naccept: {{ recovery/did-not-serve@restart: known }}");
     let ended = campaign("quota always-full", "", &keys, "-v").code(0);

@@ -148,6 +148,7 @@ fn a_damaged_state_is_an_error_and_stays_as_it_is() {
         (&whole[..whole.len() / 2], "The state is damaged"),
         ("", "The state is damaged"),
         (&whole.replace("\"changes\"", "\"lost\""), "The state is damaged"),
+        (&whole.replace("\"1\": \"open\"", "\"99\": \"fixed\""), "it refers to night 99"),
         (&newer, "has version 2"),
     ] {
         home.write(STATE, text);

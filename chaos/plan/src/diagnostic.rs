@@ -147,7 +147,7 @@ diagnostics! {
     /// No run of this workload finished.
     Unknown "no-run" NoRun
     => ("no run has finished"),
-    fix: "Raise `--budget`, or run this workload by itself";
+    fix: "Give the campaign more time, or run this workload by itself";
 
     /// A Slurm or Kubernetes job left runs undone, or `--budget` expired before a failure in `regressions.jsonl` was rerun.
     Unknown "runs-missing" RunsMissing { seed: u64 }

@@ -100,7 +100,10 @@ impl Nights {
         let path = &folder.join(STATE);
         let read = || {
             known_version(path, read_json::<file::Versioned>(path)?.version, VERSION)?;
-            read_json(path)
+            let state: Nights = read_json(path)?;
+            let Some(night) = state.unknown_night() else { return Ok(state) };
+            let reason = io::Error::other(format!("it refers to night {night}, which it lacks"));
+            Err(FolderError::State(Box::new(refused(path)(reason))))
         };
         match read() {
             Err(FolderError::Io { reason, .. }) if reason.kind() == io::ErrorKind::NotFound => {
@@ -109,6 +112,13 @@ impl Nights {
             Err(error @ FolderError::Malformed { .. }) => Err(FolderError::State(Box::new(error))),
             result => result,
         }
+    }
+
+    fn unknown_night(&self) -> Option<u64> {
+        let findings = self.workloads.iter().flat_map(|history| &history.findings);
+        let named = self.workloads.iter().flat_map(|history| history.nights.keys());
+        let mut named = named.chain(findings.flat_map(|finding| finding.changes.keys())).copied();
+        named.find(|night| !(1..=self.nights.len() as u64).contains(night))
     }
 
     /// Changes the state as it is now, and writes it with its page.

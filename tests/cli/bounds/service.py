@@ -14,7 +14,8 @@ records = [line.split() for line in os.read(journal, 1 << 26).decode().splitline
 if DEFECT == ["drops-old"]:
     records = [record for record in records if time.time() < float(record[2]) + 30]
 data = {key: (value, float(written)) for key, value, written in records}
-writes, tokens, seen, banned_until = len(records), 100.0, time.monotonic(), 0.0
+BURST, RATE = (30, 30) if LIMIT.startswith("ban-early") else (100, 400)
+writes, tokens, seen, banned_until = len(records), float(BURST), time.monotonic(), 0.0
 
 
 def is_banned():
@@ -22,7 +23,7 @@ def is_banned():
     now = time.monotonic()
     if DEFECT == ["bans-the-silent"] and now - seen > 10:
         banned_until = float("inf")
-    tokens, seen = min(100, tokens + (now - seen) * 400), now
+    tokens, seen = min(BURST, tokens + (now - seen) * RATE), now
     if tokens < 1 and now >= banned_until:
         banned_until = now + (float("inf") if DEFECT == ["bans-for-good"] else 900)
     tokens -= now >= banned_until

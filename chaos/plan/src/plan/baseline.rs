@@ -17,6 +17,8 @@ pub struct Baseline {
     pub streak: u32,
     /// The maximum number of concurrent reads that are sent to a node, after the operations were tried.
     pub concurrency: Option<u8>,
+    /// The pause before each of these requests, for a system with a rate limit.
+    pub pause: Nanos,
     /// The results of the same operations in a boot without faults. They replace the run's own if more nodes succeeded.
     pub required: Vec<Sample>,
     /// Whether another execution showed that the nodes can boot, so that an exit during this boot counts as a crash.

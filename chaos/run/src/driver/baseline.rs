@@ -174,7 +174,7 @@ impl Driver<'_> {
 
     fn assign(&mut self, at: Nanos, operation: PlannedOperation) {
         self.set_reads(vec![operation]);
-        self.wake(at, Alarm::Client(self.reader()));
+        self.wake(at + self.plan.baseline.pause, Alarm::Client(self.reader()));
     }
 
     fn end_baseline(&mut self) {

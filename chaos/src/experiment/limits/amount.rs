@@ -41,6 +41,12 @@ impl Amount {
 
     /// Shortens or thins out what exceeds this bound, and drops the episodes that would exceed it together.
     pub(crate) fn fit(self, mut plan: Plan) -> Plan {
+        // chaos's own health checks are load too. They are slowed only if a quarter of the other load was still too much.
+        if let Amount::Load(divisor) = self
+            && divisor > FACTOR
+        {
+            (plan.baseline.pause, plan.baseline.concurrency) = (GAP * divisor, None);
+        }
         if !plan.has_generated_steps() {
             self.fit_timetable(&mut plan);
             return plan;

@@ -6,13 +6,13 @@
 use super::amount::Amount;
 use super::quota::extra_requests;
 use super::{TRIES, labelled, repeated};
-use crate::check::Property;
 use crate::check::control::{self, Refusal};
+use crate::check::{Property, Status};
 use crate::experiment::excuses::{awaited, without_faults};
 use crate::experiment::growth::FACTOR;
 use crate::experiment::lab::{Lab, Purpose};
 use crate::experiment::vary::on_behalf_of;
-use crate::finding::Case;
+use crate::finding::{Case, Failure};
 use crate::limit::Limit;
 use crate::plan::{ClientPlan, Overtime, Plan};
 use chaos_node::Nanos;
@@ -28,41 +28,47 @@ const BURST_CLIENTS: (usize, usize) = (64, 8);
 const BURST_TIME: Nanos = Nanos::from_secs(3);
 
 pub(super) enum Finding {
-    /// The run, which is unknown if it may have been banned, and otherwise unchanged.
-    Run(Case),
+    None,
+    /// The run, which is now unknown, because real time cannot show whether its ban ends.
+    Possible(Case),
     /// The repetition under a lighter load, which has the verdict.
     Ban(Case, Limit),
 }
 
-pub(super) async fn examine(lab: &Lab, run: Case) -> Finding {
-    let suspects = awaited(&run);
-    let is_suspect = |failure: &&crate::finding::Failure| {
-        failure.property().is_some_and(|own| suspects.contains(&own))
-    };
-    let are_all_suspect = run.open().all(|failure| is_suspect(&failure));
-    let refusal = control::refusal(&run.execution).filter(|_| {
-        run.open().next().is_some() && are_all_suspect && run.plan.target.server().is_some()
-    });
-    let Some(refusal) = refusal else { return Finding::Run(run) };
-    if refusal.status != Some(TOO_MANY_REQUESTS) && !is_provoked(lab, &run, &refusal).await {
-        return Finding::Run(run);
+pub(super) async fn examine(lab: &Lab, run: &Case) -> Finding {
+    let (suspects, is_deterministic) = (awaited(run), lab.context.world.is_deterministic());
+    let is_suspect =
+        |failure: &Failure| failure.property().is_some_and(|own| suspects.contains(&own));
+    // A ban that begins before the first write leaves a run unknown.
+    let is_in_doubt =
+        run.open().next().is_some() || (is_deterministic && run.status() == Status::Unknown);
+    let may_be_banned =
+        is_in_doubt && run.open().all(is_suspect) && run.plan.target.server().is_some();
+    if may_be_banned
+        && let Some(refusal) = control::refusal(&run.execution)
+        && (is_announced(run) || is_provoked(lab, run, &refusal).await)
+        && let Some((divisor, lighter)) = avoiding(lab, run, &refusal).await
+    {
+        let Refusal { operation, reason, .. } = &refusal;
+        let reason = format!(
+            "`{operation}` is refused under the full load, but not under 1/{divisor} of it: {reason}. \
+             Only `--exact` can wait until such a ban ends"
+        );
+        let doubted = run.clone().doubting(&suspects, &reason, &lab.context.accepted);
+        if !is_deterministic {
+            return Finding::Possible(doubted);
+        } else if let Some(lasted) = length(lab, run, &refusal).await {
+            lab.supersede(&doubted, &lighter);
+            let (divisor, operation) = (Reverse(divisor), refusal.operation);
+            return Finding::Ban(lighter, Limit::Ban { divisor, lasted, operation });
+        }
     }
-    let Some((divisor, lighter)) = avoiding(lab, &run, &refusal).await else {
-        return Finding::Run(run);
-    };
-    let Refusal { operation, reason, .. } = &refusal;
-    let reason = format!(
-        "`{operation}` is refused under the full load, but not under 1/{divisor} of it: {reason}. \
-         Only `--exact` can wait until such a ban ends"
-    );
-    let doubted = run.clone().doubting(&suspects, &reason, &lab.context.accepted);
-    if !lab.context.world.is_deterministic() {
-        return Finding::Run(doubted);
-    }
-    let Some(lasted) = length(lab, &run, &refusal).await else { return Finding::Run(run) };
-    lab.supersede(&doubted, &lighter);
-    let operation = refusal.operation;
-    Finding::Ban(lighter, Limit::Ban { divisor: Reverse(divisor), lasted, operation })
+    Finding::None
+}
+
+/// Whether a run ends with the HTTP status of a rate limit.
+pub(super) fn is_announced(run: &Case) -> bool {
+    control::refusal(&run.execution).is_some_and(|own| own.status == Some(TOO_MANY_REQUESTS))
 }
 
 /// Whether a case ends with a refusal of the same status.
@@ -113,6 +119,10 @@ async fn length(lab: &Lab, run: &Case, refusal: &Refusal) -> Option<Nanos> {
     plan.schedule.wait.overtime = Some(Overtime { limit: LONGEST_BAN, has_deadline: false });
     plan.schedule.wait.whole_limit = None;
     let waited = execute(lab, on_behalf_of(&run.plan, "long wait", plan)).await?;
-    let has_ended = waited.status() == crate::check::Status::Valid;
+    // A run that was banned before its first write has no verdict, even if its final reads succeed.
+    let has_read =
+        refusal.operation == run.plan.load.read && waited.execution.phases.recovered.is_some();
+    let has_ended =
+        waited.status() == Status::Valid || (has_read && waited.execution.trouble.is_some());
     has_ended.then(|| waited.execution.phases.end.saturating_sub(refusal.since))
 }

@@ -37,38 +37,51 @@ pub(super) enum Excess {
 
 /// Settles a run, and repeats it with less for as long as it exceeds a limit of the system.
 pub(super) async fn settle_within(lab: &Lab, run: Case) -> Settled {
-    let mut settled = settle(lab, quota::after_declared_refusal(lab, run).await).await;
-    let (mut excesses, mut limits, mut bound) = (Vec::new(), Vec::new(), None);
-    for _ in 0..=TRIES {
-        let Settled { case, excess, .. } = &mut settled;
-        let repetition = match excess.take().filter(|_| case.open().next().is_none()) {
-            Some(excess) if excesses.len() < TRIES as usize => {
-                let amount = *bound.insert(excess.quarter(bound));
-                let Some(plan) = with_less(case, amount) else { break };
-                excesses.push(excess);
-                lab.repeat(Purpose::Less, case, plan).await
-            }
-            None if limits.is_empty() => match ban::examine(lab, case.clone()).await {
-                ban::Finding::Ban(lighter, limit) => {
-                    limits.push(limit);
-                    Some(lighter)
-                }
-                ban::Finding::Run(run) => {
-                    *case = run;
-                    None
-                }
-            },
-            _ => None,
-        };
-        let Some(repetition) = repetition else { break };
-        settled = settle(lab, quota::after_declared_refusal(lab, repetition).await).await;
+    let mut settled = settle_refusals(lab, run).await;
+    // Fewer operations avoid a ban too, but would test far less than a lighter load.
+    let is_rate_limited = ban::is_announced(&settled.case);
+    if !is_rate_limited {
+        settled = repeat_with_less(lab, settled).await;
     }
-    let Settled { case, diagnostics, .. } = &mut settled;
-    if case.status() != Status::Unknown && case.open().next().is_none() {
-        limits.extend(excesses.into_iter().map(|excess| excess.limit(case)));
-        diagnostics.extend(limits.into_iter().map(|limit| Diagnostic::LimitFound { limit }));
+    match ban::examine(lab, &settled.case).await {
+        ban::Finding::None if is_rate_limited => settled = repeat_with_less(lab, settled).await,
+        ban::Finding::None => {}
+        ban::Finding::Possible(doubted) => settled.case = doubted,
+        ban::Finding::Ban(lighter, limit) => {
+            settled = repeat_with_less(lab, settle_refusals(lab, lighter).await).await;
+            if has_passed(&settled.case) {
+                settled.diagnostics.push(Diagnostic::LimitFound { limit });
+            }
+        }
     }
     settled
+}
+
+async fn settle_refusals(lab: &Lab, run: Case) -> Settled {
+    settle(lab, quota::after_declared_refusal(lab, run).await).await
+}
+
+/// Repeats a run for as long as it exceeds a lifetime or a quota.
+async fn repeat_with_less(lab: &Lab, mut settled: Settled) -> Settled {
+    let (mut excesses, mut bound) = (Vec::new(), None);
+    while excesses.len() < TRIES as usize
+        && settled.case.open().next().is_none()
+        && let Some(excess) = settled.excess.take()
+        && let Some(plan) = with_less(&settled.case, *bound.insert(excess.quarter(bound)))
+        && let Some(repetition) = lab.repeat(Purpose::Less, &settled.case, plan).await
+    {
+        excesses.push(excess);
+        settled = settle_refusals(lab, repetition).await;
+    }
+    if has_passed(&settled.case) {
+        let limits = excesses.into_iter().map(|excess| excess.limit(&settled.case));
+        settled.diagnostics.extend(limits.map(|limit| Diagnostic::LimitFound { limit }));
+    }
+    settled
+}
+
+fn has_passed(case: &Case) -> bool {
+    case.status() != Status::Unknown && case.open().next().is_none()
 }
 
 impl Excess {

@@ -103,6 +103,8 @@ struct BaselineFile {
     streak: u32,
     #[serde(skip_serializing_if = "Option::is_none")]
     concurrency: Option<u8>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pause: Nanos,
     #[serde(skip_serializing_if = "Option::is_none")]
     timed_keys: Option<usize>,
     startup: Nanos,
@@ -222,6 +224,7 @@ impl BaselineFile {
             values_above: baseline.values_above,
             streak: baseline.streak,
             concurrency: baseline.concurrency,
+            pause: baseline.pause,
             required: baseline.required,
             can_boot: baseline.can_boot,
             survives_death: baseline.survives_death,
@@ -332,6 +335,7 @@ impl TryFrom<PlanFile> for Plan {
                 values_above: baseline.values_above,
                 streak: baseline.streak,
                 concurrency: baseline.concurrency,
+                pause: baseline.pause,
                 required: baseline.required,
                 can_boot: baseline.can_boot,
                 survives_death: baseline.survives_death,
@@ -409,7 +413,7 @@ mod tests {
             starts_upgraded stays_recent ignores_roles keeps_date survives_date_jump needs_success";
         for switch in switches.split_whitespace() {
             let baseline = json!({
-                "keys": ["k"], "operations": ["put"], "values_above": 1, "streak": 2, "concurrency": 3, "timed_keys": 4,
+                "keys": ["k"], "operations": ["put"], "values_above": 1, "streak": 2, "concurrency": 3, "pause": 5, "timed_keys": 4,
                 "startup": 5, "observe": 6, "overtime": { "limit": 7, "has_deadline": false }, "whole_wait": 8,
                 "silence": "pause", switch: true,
             });
