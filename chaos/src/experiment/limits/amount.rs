@@ -52,15 +52,33 @@ impl Amount {
             return plan;
         }
         let roles = roles(plan.script());
-        let (mut total, mut begins, mut kept) = (0, Vec::new(), usize::MAX);
-        for (index, (step, role)) in plan.script_mut().iter_mut().zip(roles).enumerate() {
-            begins.extend(matches!(step.act, Act::Episode { .. }).then_some(index));
-            total += self.fit_step(step, role);
-            if total > self.bound() && begins.len() > 1 {
-                kept = kept.min(begins[begins.len() - 1]);
+        let (mut total, mut episodes) = (0, Vec::new());
+        for (index, (step, role)) in plan.script_mut().iter_mut().zip(&roles).enumerate() {
+            if matches!(step.act, Act::Episode { .. }) {
+                episodes.push((index, total));
+            }
+            total += self.fit_step(step, *role);
+        }
+        // The first episode always stays. Each entry is now the end of an episode, with the amount up to there.
+        let ends = episodes.into_iter().skip(1).chain([(roles.len(), total)]).enumerate();
+        let fitting =
+            ends.take_while(|(number, (_, total))| *number == 0 || *total <= self.bound());
+        let (kept, total) = fitting.last().map_or_default(|(_, end)| end);
+        let mut steps = plan.script()[..kept].to_vec();
+        // That episode may exceed the bound although none of its steps does.
+        if let divisor @ 2.. = total / self.bound().max(1) {
+            for (step, role) in steps.iter_mut().zip(roles) {
+                match (self, &mut step.act) {
+                    (Amount::Age(_), Act::Wait { time }) if !step.scaled => *time = *time / divisor,
+                    (Amount::Operations(_), Act::Load { operations, .. })
+                        if role != Role::Check =>
+                    {
+                        thin_gaps(operations, divisor);
+                    }
+                    _ => {}
+                }
             }
         }
-        let steps = plan.script().iter().take(kept).cloned().collect();
         plan.with_script(steps)
     }
 
@@ -167,4 +185,30 @@ fn thin_gaps(operations: &mut Vec<PlannedOperation>, divisor: u64) {
         }
         is_kept
     });
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Act, Amount, ScriptStep};
+    use crate::plan::script::Selection;
+    use crate::testing::plan;
+
+    #[test]
+    fn operations_are_bounded_over_all_steps_and_episodes() {
+        let fitted = |episodes: &[&[usize]]| {
+            let mut acts = Vec::new();
+            for loads in episodes {
+                acts.push(Act::Episode { name: String::new() });
+                for count in *loads {
+                    let operations = vec![plan().read_of(&"k1".into()); *count];
+                    acts.push(Act::Load { operations, to: Selection::default(), retry: false });
+                }
+            }
+            let steps = acts.into_iter().map(|act| ScriptStep::new(0, act)).collect();
+            Amount::Operations(20).fit(plan().with_script(steps)).operations().count()
+        };
+        assert_eq!(fitted(&[&[5, 5], &[10], &[1]]), 20);
+        assert_eq!(fitted(&[&[100], &[1]]), 20);
+        assert_eq!(fitted(&[&[20; 10], &[1]]), 20);
+    }
 }
