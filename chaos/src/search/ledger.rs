@@ -55,6 +55,8 @@ pub(super) struct Ledger {
     pub megabytes: u64,
     pub outage: Nanos,
     pub idle: Nanos,
+    /// The generator that adds entries for what the runs of the others reach, unless earlier nights have listed those.
+    pub discoverer: Option<&'static str>,
 }
 
 impl std::ops::Index<EntryId> for Ledger {
@@ -101,9 +103,15 @@ impl Ledger {
         }
     }
 
-    /// About how many runs the entries take that have not been attempted.
+    /// About how many runs the entries take that have not been attempted, and those that their runs will add.
     pub fn runs_left(&self) -> u64 {
-        self.runs(Status::Pending) + self.runs(Status::Deferred)
+        let is_left = |entry: &&Entry| matches!(entry.status, Status::Pending | Status::Deferred);
+        // On average, what a run discovers takes one more run.
+        let size = |entry: &Entry| match self.discoverer {
+            Some(discoverer) if discoverer != entry.generator => 2 * entry.size,
+            _ => entry.size,
+        };
+        self.entries.iter().filter(is_left).map(size).sum::<u64>().div_ceil(RUN)
     }
 
     /// The entries that `-n auto` tries.

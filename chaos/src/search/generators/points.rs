@@ -52,6 +52,8 @@ struct Points {
 
 pub(in crate::search) fn open(state: &mut State) -> Option<Share> {
     let mut points = Points { classes: Vec::new(), children: Children::new(state)? };
+    let discovers = applies(state) && state.scope.has_list && state.recalled.is_empty();
+    state.ledger.discoverer = discovers.then_some(NAME);
     for Discovery { sighting, data, action } in std::mem::take(&mut state.recalled) {
         let index = state.actions.iter().position(|own| Some(&own.name) == action.as_ref());
         // The workload may have changed since.
