@@ -10,6 +10,8 @@ const MOST_MEMORY: u64 = 16 << 30;
 /// For a container without a limit, and for the kernel and the files.
 const SHARE: u64 = 512 << 20;
 const DISK: u64 = 1 << 30;
+/// How often a node may hold what clients write: in its log, its tables, a snapshot, their caches and its heap.
+const COPIES: u64 = 8;
 
 /// In bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,6 +42,15 @@ impl Sizes {
             memory,
             disk: server.disk.unwrap_or(if manifest.is_some() { memory } else { DISK }),
         }
+    }
+
+    /// With enough memory for a run in which each of these nodes stores so many megabytes.
+    #[must_use]
+    pub fn for_data(self, nodes: u16, megabytes: u64) -> Sizes {
+        let data = megabytes.saturating_mul((u64::from(nodes) * COPIES) << 20);
+        let needed =
+            if megabytes == 0 { 0 } else { data.saturating_add(2 * SHARE).min(MOST_MEMORY) };
+        Sizes { memory: self.memory.max(needed), ..self }
     }
 
     pub fn out_of_memory(self) -> String {

@@ -21,10 +21,14 @@ impl Exact {
         let (target, seed) =
             (task.target(), if let Task::Boot(spec, _) = &task { spec.seed } else { 0 });
         let sees_host = !target.is_some_and(TargetPlan::is_self_contained);
+        let mut sizes = target.map_or(Sizes::USUAL, |it| self.sizes(it));
+        if let Task::Boot(spec, _) = &task {
+            sizes = sizes.for_data(spec.nodes, spec.megabytes);
+        }
         Order {
             chance: Chance::of(seed),
             cpus: 1,
-            memory: target.map_or(Sizes::USUAL, |it| self.sizes(it)).memory,
+            memory: sizes.memory,
             date: Time(Date::UNNAMED.since_1970()),
             variables: environment::variables(target),
             folder: env::current_dir().ok().filter(|_| sees_host).unwrap_or_else(|| "/".into()),

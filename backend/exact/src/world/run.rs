@@ -201,7 +201,10 @@ impl Exact {
                         return Err(Stop::Failed(self.sizes(&plan.target).test_out_of_memory()));
                     }
                     Err(Stop::OutOfMemory) => {
-                        return Err(Stop::Failed(self.sizes(&plan.target).out_of_memory()));
+                        let sizes = self
+                            .sizes(&plan.target)
+                            .for_data(plan.nodes, plan.schedule.start.megabytes);
+                        return Err(Stop::Failed(sizes.out_of_memory()));
                     }
                     result => return result,
                 }

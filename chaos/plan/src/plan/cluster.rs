@@ -35,6 +35,9 @@ pub struct ClusterSpec {
     pub starts_empty: bool,
     /// See [`Start::is_upgraded`](super::Start::is_upgraded).
     pub starts_upgraded: bool,
+    /// See [`Start::megabytes`](super::Start::megabytes).
+    #[serde(default)]
+    pub megabytes: u64,
     /// The faults of the plan, if any of them is injected during the boot.
     pub faults: Vec<PlannedFault>,
     pub python_coverage: Vec<String>,
@@ -63,6 +66,7 @@ impl ClusterSpec {
             reads: plan.load.final_reads.iter().map(|key| plan.read_of(key)).collect(),
             disks: Disks::of(plan),
             observe: plan.schedule.start.observe,
+            megabytes: plan.schedule.start.megabytes,
             starts_empty: plan.schedule.start.is_empty,
             starts_upgraded: plan.schedule.start.is_upgraded,
             faults: if plan.has_startup_faults() { plan.faults().to_vec() } else { Vec::new() },

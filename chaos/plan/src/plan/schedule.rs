@@ -39,6 +39,8 @@ pub struct Start {
     /// Whether the faults begin at once, while `may_lose` still allows the loss of the initial writes. Another run of
     /// the campaign waits until those writes are older.
     pub stays_recent: bool,
+    /// The megabytes that clients write, if the run tests that amount. An exact run then needs more memory.
+    pub megabytes: u64,
 }
 
 #[derive(Clone, Debug, Default, PartialEq)]

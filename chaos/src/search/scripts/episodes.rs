@@ -69,6 +69,8 @@ pub(in crate::search) fn plan(state: &State, episodes: &[Episode], seed: u64) ->
     let mut plan = run.builder.finish(seed);
     if data == Data::Empty {
         (plan.schedule.start.is_empty, plan.baseline.operations) = (true, Vec::new());
+    } else if let Data::Megabytes(count) = data {
+        plan.schedule.start.megabytes = count;
     }
     Some(plan)
 }

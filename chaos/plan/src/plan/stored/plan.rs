@@ -134,6 +134,8 @@ struct BaselineFile {
     #[serde(skip_serializing_if = "is_default")]
     stays_recent: bool,
     #[serde(skip_serializing_if = "is_default")]
+    megabytes: u64,
+    #[serde(skip_serializing_if = "is_default")]
     ignores_roles: bool,
     #[serde(skip_serializing_if = "is_default")]
     keeps_date: bool,
@@ -240,6 +242,7 @@ impl BaselineFile {
             starts_empty: start.is_empty,
             starts_upgraded: start.is_upgraded,
             stays_recent: start.stays_recent,
+            megabytes: start.megabytes,
             timed_keys: load.timed_keys,
             tries_each_node: load.read_nodes == ReadNodes::AnyThenEach,
             silence,
@@ -254,6 +257,7 @@ impl BaselineFile {
                 is_empty: self.starts_empty,
                 is_upgraded: self.starts_upgraded,
                 stays_recent: self.stays_recent,
+                megabytes: self.megabytes,
             },
             wait: Wait {
                 startup: self.startup,
@@ -413,7 +417,7 @@ mod tests {
             starts_upgraded stays_recent ignores_roles keeps_date survives_date_jump needs_success";
         for switch in switches.split_whitespace() {
             let baseline = json!({
-                "keys": ["k"], "operations": ["put"], "values_above": 1, "streak": 2, "concurrency": 3, "pause": 5, "timed_keys": 4,
+                "keys": ["k"], "operations": ["put"], "values_above": 1, "streak": 2, "concurrency": 3, "pause": 5, "megabytes": 6, "timed_keys": 4,
                 "startup": 5, "observe": 6, "overtime": { "limit": 7, "has_deadline": false }, "whole_wait": 8,
                 "silence": "pause", switch: true,
             });
