@@ -30,6 +30,8 @@ pub mod shrink;
 mod simulation;
 
 pub use chaos_node as node;
+#[doc(hidden)]
+pub use chaos_plan::PYTHON_MODULE;
 pub use chaos_property as property;
 pub use chaos_replicated as replicated;
 pub use simulation::{Simulation, sim};

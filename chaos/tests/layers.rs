@@ -51,6 +51,7 @@ fn no_module_imports_upwards() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let crates = ["plan/src", "logs/src", "check/src", "run/src", "src"];
     let mut modules = Vec::from_iter(crates.iter().flat_map(|path| entries(&root.join(path))));
+    modules.retain(|path| path.extension().is_none_or(|extension| extension == "rs"));
     modules.retain(|path| {
         !["lib", "testing", "tests"].iter().any(|name| path.file_stem().unwrap() == *name)
     });

@@ -518,8 +518,8 @@ pub(super) struct CheckArgs {
     /// store, or - for standard input
     #[arg(required = true)]
     pub(super) files: Vec<PathBuf>,
-    /// The sequential model of the system, see `chaos list`, or Maelstrom's broadcast, g-set,
-    /// g-counter, pn-counter, echo or kafka
+    /// The sequential model of the system, see `chaos list`; a program such as ./model.py; or
+    /// Maelstrom's broadcast, g-set, g-counter, pn-counter, echo or kafka
     #[arg(long, default_value = "auto")]
     pub(super) model: String,
     /// The value that registers or keys hold at first, such as 0
@@ -589,6 +589,8 @@ pub(super) enum SchemaArg {
     Diagnostics,
     /// No schema, but a job to change, for `chaos run --on kubernetes --template FILE`
     Kubernetes,
+    /// No schema, but the module `chaos_api` of scenarios and models, for your editor
+    Python,
 }
 
 #[derive(Debug, Args)]

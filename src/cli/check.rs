@@ -3,6 +3,7 @@
 mod drawing;
 mod maelstrom;
 mod parts;
+mod program;
 mod progress;
 mod saved_run;
 mod source;
@@ -17,7 +18,7 @@ use crate::allocator::when_exhausted;
 use crate::report::folder::read_plan;
 use crate::report::stored::is_run;
 use anyhow::{Context, anyhow};
-use chaos::plan::{NO_MODEL, Plan};
+use chaos::plan::{NO_MODEL, Plan, is_model_program};
 use chaos_checker::history::{Events, Renames, read_renamed};
 use chaos_checker::maelstrom::Workload;
 use chaos_checker::transactions::{Level, SessionLevel};
@@ -61,8 +62,9 @@ pub(super) fn check(args: &CheckArgs) -> Result<ExitCode, Failure> {
             && args.initial.is_none()
             && args.rename.is_empty(),
         model: named_model(&args.model)?,
+        model_name: args.model.clone(),
         initial: args.initial.as_deref().map(initial),
-        renames: renames(&args.rename)?,
+        renames: renames(args)?,
         limit: Duration::from(args.timeout),
     };
     let judge = |worst: ExitCode, path: &PathBuf| {
@@ -92,15 +94,19 @@ struct Options {
     /// Whether no option says how to check.
     is_default: bool,
     model: Option<Model>,
+    /// The argument of `--model`.
+    model_name: String,
     initial: Option<Value>,
     renames: Renames,
     limit: Duration,
     drawing: Option<Drawing>,
 }
 
-fn renames(all: &[String]) -> Result<Renames, Failure> {
-    let mut renames = Renames::standard();
-    all.iter().try_for_each(|rename| renames.add(rename)).context("--rename").usage()?;
+/// A model program gets the operations by their names in the file.
+fn renames(args: &CheckArgs) -> Result<Renames, Failure> {
+    let mut renames =
+        if is_model_program(&args.model) { Renames::default() } else { Renames::standard() };
+    args.rename.iter().try_for_each(|rename| renames.add(rename)).context("--rename").usage()?;
     Ok(renames)
 }
 
@@ -125,7 +131,11 @@ fn one(path: &Path, options: &Options) -> Result<ExitCode, Failure> {
     } else {
         let plan = plan(path)?;
         let parts = match options.promises[..] {
-            [Promise::Linearizable] if plan.is_none() => parts::needed(path),
+            [Promise::Linearizable]
+                if plan.is_none() && !matches!(options.model, Some(Model::Program)) =>
+            {
+                parts::needed(path)
+            }
             _ => 1,
         };
         if parts > 1
@@ -229,6 +239,7 @@ fn verdicts(
         Model::Maelstrom(workload) => {
             return Ok(vec![maelstrom::check(path, workload, history, options, start)?]);
         }
+        Model::Program => return Ok(vec![program::check(path, history, options, start)?]),
         Model::Transactions(subject) => {
             let levels = levels(&options.promises, plan, history)?;
             return subject.check(path, history, &levels, options, start);
@@ -254,6 +265,8 @@ enum Model {
     Sequential(Kind),
     Transactions(Subject),
     Maelstrom(Workload),
+    /// The program that `--model` names.
+    Program,
 }
 
 fn budget<'e>(expired: &'e (dyn Fn() -> bool + Sync)) -> Budget<'e> {
@@ -389,7 +402,10 @@ fn history(
     let judged: &dyn Fn(&Event) -> bool = match model {
         _ if plan.is_none() => {
             let (format, history) = read_renamed(open()?, renames).with_context(place).usage()?;
-            if format != Format::JsonLines || !path.is_file() || !stored::has_plain_reads(&history)
+            if format != Format::JsonLines
+                || matches!(model, Some(Model::Program))
+                || !path.is_file()
+                || !stored::has_plain_reads(&history)
             {
                 return Ok(Selection { format, history, ignored: BTreeSet::new() });
             }
@@ -426,6 +442,8 @@ fn is_modelled(event: &Event, plan: Option<&Plan>) -> bool {
 fn named_model(name: &str) -> Result<Option<Model>, Failure> {
     if name == "auto" {
         return Ok(None);
+    } else if is_model_program(name) {
+        return Ok(Some(Model::Program));
     }
     if let Some(subject) = Subject::named(name) {
         return Ok(Some(Model::Transactions(subject)));
@@ -446,6 +464,13 @@ fn planned_model(path: &Path, plan: Option<&Plan>) -> Result<Option<Model>, Fail
     }
     if plan.oracle.model == NO_MODEL {
         return Err(anyhow!("{place}: its plan has no model: add --model")).usage();
+    } else if is_model_program(&plan.oracle.model) {
+        // The folder may come from elsewhere.
+        let model = chaos::text::one_line(&plan.oracle.model);
+        return Err(anyhow!(
+            "{place}: its model is the program `{model}`: if you trust it, name it with --model"
+        ))
+        .usage();
     }
     let kind = plan.oracle.model.parse().with_context(|| format!("{place}: plan.json")).usage()?;
     Ok(Some(Model::Sequential(kind)))

@@ -32,7 +32,7 @@ pub fn tests(plan: &Plan, execution: &Recorded) -> Vec<TestResult> {
     for (_, note) in Note::all(execution) {
         let test = match note {
             Note::Test(test) => test,
-            Note::Command(end) if !plan.target.is_test() => {
+            Note::Command(end) if !plan.target.is_test() && plan.scenario().is_none() => {
                 let outcome = match end.result {
                     CommandResult::Passed => TestOutcome::Passed,
                     CommandResult::Failed(_) => TestOutcome::Failed,

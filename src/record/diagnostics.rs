@@ -149,10 +149,12 @@ fn of_cases(start: &CampaignStart, runs: &Runs) -> Vec<Diagnostic> {
     let unfinished = runs.cases.tests().into_iter().filter(|it| it.passed + it.failed == 0);
     let names: Vec<_> = unfinished.map(|it| it.name.clone()).collect();
     if !names.is_empty() {
-        all.push(match start.workloads.iter().any(|workload| workload.test) {
-            true => Diagnostic::TestsSkipped { tests: names },
-            false => Diagnostic::CommandsUnfinished { commands: names },
-        });
+        all.push(
+            match start.workloads.iter().any(|workload| workload.test || workload.has_scenario) {
+                true => Diagnostic::TestsSkipped { tests: names },
+                false => Diagnostic::CommandsUnfinished { commands: names },
+            },
+        );
     }
     all
 }

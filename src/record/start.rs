@@ -180,6 +180,8 @@ pub struct WorkloadStart {
     /// Whether all operations come from the workload's `steps`, which state themselves what must succeed.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_only_steps: bool,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_scenario: bool,
     /// Whether the workload is one test command, as with `chaos test`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub test: bool,
@@ -299,7 +301,7 @@ impl StoredPlan {
             plan.load.template.take_if(|_| only_test.is_none());
             plan.load.template.iter_mut().for_each(|template| template.commands.clear());
         }
-        plan.target.system = System::Known;
+        (plan.target.system, plan.target.scenario) = (System::Known, None);
         plan.load.template.iter_mut().for_each(|template| template.env.clear());
         plan.select_test(only_test);
         let lineage = Some(Lineage { id, strategy: "regression".to_owned(), parent: None });

@@ -14,6 +14,7 @@ use chaos_node::Nanos;
 
 fn shrunk() -> ShrunkRun {
     let size = Size {
+        is_scenario: false,
         operations: 3,
         faults: 1,
         steps: 0,

@@ -19,17 +19,21 @@ const LARGEST_FILE: u64 = 1 << 20;
 const PREFIXES: [&str; 8] = ["exec", "env", "export", "readonly", "then", "else", "do", "{"];
 
 pub(super) fn of(plan: &ServerPlan) -> Vec<Variable> {
-    within(plan, 1)
+    within(plan.commands(), Some(plan), 1)
 }
 
 /// `depth` is the length of the longest chain of files that name each other.
-pub(super) fn within(plan: &ServerPlan, depth: usize) -> Vec<Variable> {
+pub(super) fn within<'a>(
+    commands: impl Iterator<Item = &'a String>,
+    plan: Option<&ServerPlan>,
+    depth: usize,
+) -> Vec<Variable> {
     let mut found = Found::default();
-    for command in plan.commands() {
+    for command in commands {
         found.scan(command);
     }
     // The commands of containers name the files of their images.
-    if plan.is_self_contained() {
+    if plan.is_some_and(ServerPlan::is_self_contained) {
         return found.variables;
     }
     let mut seen = BTreeSet::new();
@@ -53,7 +57,7 @@ pub(super) fn within(plan: &ServerPlan, depth: usize) -> Vec<Variable> {
     }
     let Found { mut variables, starts_cargo, .. } = found;
     if starts_cargo {
-        let home = plan.test.as_ref().and_then(|test| {
+        let home = plan.and_then(|plan| plan.test.as_ref()).and_then(|test| {
             let default = || Some(Path::new(test.variables.get("HOME")?).join(".cargo"));
             test.variables.get("CARGO_HOME").map(PathBuf::from).or_else(default)
         });

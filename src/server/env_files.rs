@@ -1,5 +1,5 @@
 //! Finds the secrets in the `.env` files of the working directory, which libraries such as dotenv load without a command
-//! that names them, and in the files that only a script names.
+//! that names them, in the files that only a script names, and in the command of a scenario.
 //!
 //! The host reads these files and hides their secrets after a run. A guest must not open them, because its pack would then
 //! include them.
@@ -9,6 +9,7 @@
 use super::assignments::{read, within};
 use chaos::known_secrets::KnownSecrets;
 use chaos::plan::TargetPlan;
+use chaos::plan::server::ServerPlan;
 use std::fs;
 
 /// The longest chain of scripts that name each other.
@@ -17,9 +18,11 @@ const MAX_DEPTH: usize = 8;
 /// The values of their variables that have sensitive names, and the passwords in their URLs.
 pub fn secrets(targets: &[&TargetPlan]) -> Vec<String> {
     let mut known = KnownSecrets::default();
-    let servers = targets.iter().filter_map(|target| target.server());
-    for (name, value) in servers.flat_map(|server| within(server, MAX_DEPTH)) {
-        known.add_named(&name, &value);
+    for target in targets {
+        let commands = target.server().into_iter().flat_map(ServerPlan::commands);
+        for (name, value) in within(commands.chain(&target.scenario), target.server(), MAX_DEPTH) {
+            known.add_named(&name, &value);
+        }
     }
     for entry in fs::read_dir(".").into_iter().flatten().flatten() {
         let name = entry.file_name();

@@ -82,7 +82,8 @@ impl Server {
                     && !plan.is_election()
                     && plan.test.is_none()
                     && plan.templates.is_none()
-                    && plan.tests.is_none() =>
+                    && plan.tests.is_none()
+                    && !plan.has_scenario =>
             {
                 Err("it is missing".to_owned())
             }

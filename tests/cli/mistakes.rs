@@ -22,11 +22,11 @@ const WORKLOADS: &[(&str, &str)] = &[
    |           ^",
     ),
     (
-        "target: { run: ./store, client: ./client, api: set }\nchecks: [record-append]\n",
-        "`record-append` cannot be checked: only a protocol in Rust can have it. Remove it, or choose another in `chaos help properties`
+        "target: { run: ./store, client: ./client, api: set }\nchecks: [log-matching]\n",
+        "`log-matching` cannot be checked: only a protocol in Rust can have it. Remove it, or choose another in `chaos help properties`
   --> w.yaml:2:10
    |
- 2 | checks: [record-append]
+ 2 | checks: [log-matching]
    |          ^",
     ),
     (

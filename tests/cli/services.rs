@@ -50,6 +50,7 @@ fn notes_with_ids_from_the_server() {
 fn carts_logs_and_counters() {
     judges("set", &format!("add: {ADD}, remove: {REMOVE}, list: {LIST}"), "linearizable");
     judges("log", &format!("append: {ADD}, read: {LIST}"), "linearizable");
+    judges("records", &format!("append: {ADD}, read: {LIST}"), "record-append");
     let one =
         r#"add: 'POST /items/one {"sku": 1}', read: { request: GET /items/one, value: /count }"#;
     judges("counter", one, "linearizable");

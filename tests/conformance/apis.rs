@@ -44,6 +44,7 @@ fn case(api: &str) -> Option<Case> {
         "bank" => &[("transfer", NIL), ("balances", LISTS)],
         "consensus" => &[("propose", TEXT), ("get", TEXT)],
         "log" => &[("append", NIL), ("read", TEXTS)],
+        "records" => &[("append", INT), ("read", LISTS)],
         "txn" => &[("txn", LISTS), ("get", INTS)],
         "rw-txn" => &[("rw-txn", LISTS), ("get", INT)],
         "unique-ids" => &[("generate", TEXT)],

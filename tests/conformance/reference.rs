@@ -121,12 +121,19 @@ impl Store {
             ("kv", "append") => self.set(key, Value::Text(held.plain() + &value.plain())),
             ("kv", "cas") => self.swap(key, &items(value)[0], items(value)[1].clone()),
             ("kv", "delete") => self.set(key, Value::Nil),
+            ("records", "append") => {
+                let offset = Value::Int(items(&held).len() as i64);
+                self.push(key, &Value::List(vec![offset.clone(), value.clone()]));
+                offset
+            }
             ("set" | "g-set", "add") | (_, "append" | "broadcast" | "enqueue" | "submit") => {
                 self.push(key, value)
             }
             ("submit", "confirm") => Value::Bool(items(&held).contains(value)),
             ("set", "remove") => Value::Bool(self.remove(key, value)),
-            ("set" | "g-set" | "log" | "broadcast", "read") => Value::List(items(&held)),
+            ("set" | "g-set" | "log" | "records" | "broadcast", "read") => {
+                Value::List(items(&held))
+            }
             ("counter" | "g-counter" | "pn-counter", "add") => {
                 self.set(key, Value::Int(number(&held) + number(value)))
             }

@@ -58,6 +58,8 @@ pub enum Timer {
 pub enum News {
     /// The main driver of a test template has exited with 0.
     Driven,
+    /// The command of the scenario has ended.
+    ScenarioEnded,
     Alarm(Alarm),
     /// A thread is held at the I/O point of this fault.
     Held {

@@ -1,13 +1,15 @@
 //! A network for the commands of one cluster, in which ports of `localhost` lead to nodes, as published ones do in Docker.
 //!
-//! All clusters share the network of the clients, so they could not have the same ports there.
+//! All clusters share the network of the clients, so they could not have the same ports there. For a scenario, the nodes' own
+//! addresses lead to them in the same way.
 
 use crate::namespaces::Netns;
 use crate::{Arena, NodeCommand, NodeProcess};
+use chaos_backend_switch::rtnl::{Change, LOOPBACK, Rtnl};
 use std::cell::Cell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::net::{self, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::net::{self, Ipv4Addr, Ipv6Addr, SocketAddr, SocketAddrV4};
 use std::rc::Rc;
 use std::sync::Arc;
 use tokio::io::copy_bidirectional;
@@ -22,14 +24,31 @@ pub(crate) struct Localhost {
 }
 
 impl Localhost {
-    pub(crate) fn new(arena: &Arena, ports: BTreeMap<u16, SocketAddr>) -> io::Result<Localhost> {
+    /// `routes` maps each IPv4 address of the new network to the address to which its connections are forwarded.
+    pub(crate) fn new(
+        arena: &Arena,
+        routes: BTreeMap<SocketAddrV4, SocketAddr>,
+    ) -> io::Result<Localhost> {
         let (network, listeners) = arena.new_network(move || {
-            let mut listeners = Vec::new();
-            for (port, to) in ports {
-                listeners.push((net::TcpListener::bind((Ipv4Addr::LOCALHOST, port))?, to));
-                // The kernel may lack IPv6.
-                listeners
-                    .extend(net::TcpListener::bind((Ipv6Addr::LOCALHOST, port)).map(|it| (it, to)));
+            let (mut listeners, mut rtnl) = (Vec::new(), Rtnl::open()?);
+            let others = BTreeSet::from_iter(
+                routes.keys().map(|from| *from.ip()).filter(|ip| !ip.is_loopback()),
+            );
+            for ip in &others {
+                rtnl.address(Change::Add, LOOPBACK, *ip, 32);
+            }
+            if !others.is_empty() {
+                rtnl.commit()?;
+            }
+            for (from, to) in routes {
+                listeners.push((net::TcpListener::bind(from)?, to));
+                if *from.ip() == Ipv4Addr::LOCALHOST {
+                    // The kernel may lack IPv6.
+                    listeners.extend(
+                        net::TcpListener::bind((Ipv6Addr::LOCALHOST, from.port()))
+                            .map(|it| (it, to)),
+                    );
+                }
             }
             Ok(listeners)
         })?;
@@ -43,6 +62,14 @@ impl Localhost {
             ));
         }
         Ok(Localhost { network, accepted, _proxies: proxies })
+    }
+
+    /// Listens on a free port of `localhost` in this network.
+    pub(crate) fn listen(&self, arena: &Arena) -> io::Result<TcpListener> {
+        let listener = arena
+            .enter(self.network.clone(), || net::TcpListener::bind((Ipv4Addr::LOCALHOST, 0)))?;
+        listener.set_nonblocking(true)?;
+        TcpListener::from_std(listener)
     }
 
     /// How many connections its ports have accepted.

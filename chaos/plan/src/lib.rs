@@ -11,7 +11,7 @@ pub mod facts;
 pub mod faults;
 pub mod interrupt;
 pub mod limit;
-mod names;
+pub mod names;
 pub mod plan;
 pub mod property;
 pub mod quantities;
@@ -22,3 +22,6 @@ pub mod testing;
 pub mod validation;
 pub mod vocabulary;
 pub mod world_kind;
+
+/// The Python module `chaos_api`, for scenarios and models.
+pub const PYTHON_MODULE: &str = include_str!("chaos_api.py");

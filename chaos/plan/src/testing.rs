@@ -59,6 +59,7 @@ pub fn plan() -> Plan {
             system: System::Known,
             mutant: None,
             options: Options::default(),
+            scenario: None,
         },
         nodes: 5,
         load: Load {

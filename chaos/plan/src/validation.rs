@@ -14,11 +14,13 @@ use chaos_notation::units::ValueSize;
 pub const MAX_DURATION: Nanos = Nanos::from_secs(24 * 3600);
 
 pub fn known_model(name: &str) -> Result<(), String> {
-    if name == NO_MODEL || name.parse::<Kind>().is_ok() {
+    if name == NO_MODEL || crate::plan::is_model_program(name) || name.parse::<Kind>().is_ok() {
         return Ok(());
     }
     let known = Kind::ALL.map(Kind::name).join(", ");
-    Err(format!("unknown model `{name}`, expected one of: {known}, {NO_MODEL}"))
+    Err(format!(
+        "unknown model `{name}`, expected one of: {known}, {NO_MODEL}, or a program such as `./model.py`"
+    ))
 }
 
 /// Rejects a cluster that is too small for its target.
@@ -191,6 +193,10 @@ impl Plan {
         match act {
             Act::Inject { fault, .. } if !fault.is_possible(self.nodes) => {
                 Err(format!("this `{}` is impossible with {} nodes", fault.kind(), self.nodes))
+            }
+            Act::Scenario(_) if self.script().len() > 1 || self.target.scenario.is_none() => {
+                Err("`scenario` must be the only step, and needs a command in the target"
+                    .to_owned())
             }
             Act::Drill { victims } => victims.iter().try_for_each(|it| it.check(self.nodes)),
             Act::Send { .. }

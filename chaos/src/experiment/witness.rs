@@ -11,6 +11,9 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::fmt;
 
+/// The most faults of one kind that a fix must have. Each smaller number is a witness too, so that those of all runs have a common part.
+const MOST_FAULTS: usize = 16;
+
 /// An event that must occur in a run before its pass counts as evidence of a fix. Names are normalized by [`flaw`].
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -21,6 +24,8 @@ pub enum Witness {
     Command(String),
     /// The assertion with this name holds. One that need not be reached only has to be still declared in the program.
     Assertion(String),
+    /// A scenario injects at least this number of faults of this kind.
+    Faults { kind: String, count: usize },
     /// An operation of this kind succeeds, on this key if the violation is about one.
     Operation {
         f: String,
@@ -30,8 +35,20 @@ pub enum Witness {
 }
 
 impl Witness {
-    /// What must succeed after a fix: the failed test or assertion, or else the operations that succeeded in `case`.
+    /// What must happen after a fix. A scenario is a program that may have changed too, so it must inject the same faults.
     pub fn of(case: &Case, signature: &Signature) -> BTreeSet<Witness> {
+        let mut all = Witness::of_violation(case, signature);
+        if case.plan.scenario().is_some() {
+            for kind in BTreeSet::from_iter(case.execution.faults.iter().map(|fault| &fault.kind)) {
+                let counts = 1..=injected(case, kind).min(MOST_FAULTS);
+                all.extend(counts.map(|count| Witness::Faults { kind: kind.clone(), count }));
+            }
+        }
+        all
+    }
+
+    /// The failed test or assertion, or else the operations that succeeded in `case`.
+    fn of_violation(case: &Case, signature: &Signature) -> BTreeSet<Witness> {
         let Some(violation) = signature.violation(&case.plan, &case.execution, &case.outcomes)
         else {
             return BTreeSet::new();
@@ -39,7 +56,9 @@ impl Witness {
         let name = violation.flaw.clone();
         if violation.property == Property::ASSERTIONS {
             return [Witness::Assertion(name)].into();
-        } else if [Property::TESTS, Property::SUITE].contains(&violation.property) {
+        } else if violation.property == Property::SUITE
+            || case.plan.target.names_tests(violation.property)
+        {
             let mut named =
                 BTreeSet::from([Witness::Test(name.clone()), Witness::Command(name.clone())]);
             named.extend(Witness::of_failed_command(&name));
@@ -90,6 +109,7 @@ impl Witness {
         match self {
             Witness::Operation { f, key } => successes(case)
                 .any(|event| event.f == *f && (key.is_none() || key_of(event) == *key)),
+            Witness::Faults { kind, count } => injected(case, kind) >= *count,
             _ => self.results(case).contains(&true),
         }
     }
@@ -142,6 +162,14 @@ impl Witness {
     }
 }
 
+fn injected(case: &Case, kind: &str) -> usize {
+    case.execution
+        .faults
+        .iter()
+        .filter(|fault| fault.kind == kind && fault.applied.is_some())
+        .count()
+}
+
 fn successes(case: &Case) -> impl Iterator<Item = &Event> {
     let is_success = |event: &&Event| {
         event.kind == EventType::Ok && event.node.as_deref() != Some(INITIAL_STATE)
@@ -159,6 +187,9 @@ impl fmt::Display for Witness {
         match self {
             Witness::Test(name) => {
                 write!(out, "the test `{}` was skipped or did not run", name.replace("->-", " > "))
+            }
+            Witness::Faults { kind, .. } => {
+                write!(out, "the scenario injects fewer faults `{kind}` than when it failed")
             }
             Witness::Command(name) => write!(out, "the command `{name}` never passed"),
             Witness::Assertion(name) => write!(out, "the assertion `{name}` was never evaluated"),

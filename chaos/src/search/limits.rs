@@ -72,11 +72,6 @@ pub(super) fn of_load(workload: &Workload, load: Load) -> Option<&'static str> {
 }
 
 pub(super) fn of_data(workload: &Workload, world: WorldKind, data: Data) -> Option<&'static str> {
-    // The user's own invariants may depend on which data is stored.
-    let invariants = (
-        workload.oracle.invariants.iter().any(|invariant| invariant.check.is_some()),
-        "`invariants`",
-    );
     of_episodes(workload).or(match data {
         Data::Tiny => None,
         // If the system may lose data, only writes before the faults show that it keeps or delivers anything.
@@ -87,7 +82,6 @@ pub(super) fn of_data(workload: &Workload, world: WorldKind, data: Data) -> Opti
         Data::Long => first(&[
             (workload.padded_write().is_none(), "the kind of operations"),
             (workload.max_value_size.is_some(), "`max_value_size`"),
-            invariants,
             promises_latency(workload),
             is_inexact(world),
         ]),
@@ -100,7 +94,6 @@ pub(super) fn of_data(workload: &Workload, world: WorldKind, data: Data) -> Opti
             ),
             (workload.hot_keys.is_some(), "`hot_keys`"),
             (!workload.oracle.refusals.is_empty(), "`refusals`"),
-            invariants,
             (workload.cold_write().is_none(), "the kind of operations"),
             promises_latency(workload),
         ]),
@@ -126,6 +119,7 @@ pub(super) fn describe(
 ) -> Vec<String> {
     if let Some(cause) = first(&[
         (!workload.is_external, "a protocol that chaos hosts"),
+        (workload.target.scenario.is_some(), "`scenario`"),
         (!workload.script.is_empty(), "`steps`"),
         (!workload.variants.is_empty(), "`variants`"),
         (workload.faults.is_empty(), "`faults: []`"),

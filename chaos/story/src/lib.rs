@@ -100,7 +100,7 @@ pub enum RowKind {
     /// A call or a result that no step of a node shows.
     Client,
     Fault,
-    /// A fact of the verdict that concerns no node.
+    /// A fact of the verdict that concerns no node, or a step of a scenario.
     Remark,
     Fold,
 }

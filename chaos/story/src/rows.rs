@@ -7,6 +7,7 @@ use crate::{Subject, disk};
 use chaos_check::explanation::Outcome;
 use chaos_check::explanation::words::{count, span};
 use chaos_node::{Nanos, NodeId, Observation, Reply, Value};
+use chaos_plan::facts::notes::STEP;
 use chaos_plan::facts::steps::{Io, NO_TIMERS, TIMERS};
 use chaos_plan::faults::kill;
 use chaos_plan::plan::stored::specific_effect;
@@ -32,18 +33,25 @@ pub(crate) fn row(graph: &Graph<'_>, positions: &[usize]) -> Row {
     effect.extend(steps.iter().flat_map(|step| &step.marks).map(|mark| vec![mark.clone()]));
     effect.dedup();
     let sent = steps.iter().flat_map(|step| &step.sent).map(|message| &graph.messages[*message]);
+    // The trace files the steps of a scenario under a node, which has no part in them.
+    let is_requested = step.observed.iter().any(|seen| seen.event() == STEP);
     Row {
         kind: match step.kind {
+            _ if is_requested => RowKind::Remark,
             Kind::Call(_) | Kind::Return(_) => RowKind::Client,
             Kind::Fault(_) | Kind::FaultEnd(_) => RowKind::Fault,
             Kind::Remark => RowKind::Remark,
             _ => RowKind::Step,
         },
         time: step.time,
-        nodes: steps.iter().filter_map(|step| step.node).collect(),
+        nodes: steps.iter().filter_map(|step| step.node.filter(|_| !is_requested)).collect(),
         input: input(graph, position),
         effect,
-        log: if step.is_of_node() { step.state.log(step.state.last) } else { Vec::new() },
+        log: if step.is_of_node() && !is_requested {
+            step.state.log(step.state.last)
+        } else {
+            Vec::new()
+        },
         variables: variables(graph, position),
         emphasis: emphasis(graph, &steps),
         lanes: lanes(graph, positions),

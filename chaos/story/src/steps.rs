@@ -12,7 +12,7 @@ use chaos_client::Completion;
 use chaos_node::{Nanos, NodeId, Observation, OperationId, Reply};
 use chaos_plan::facts::capture::stored::{is_closing, is_handshake, is_retransmitted};
 use chaos_plan::facts::log_times;
-use chaos_plan::facts::notes::{BASELINE, EPISODE, LOGGED, Note};
+use chaos_plan::facts::notes::{BASELINE, EPISODE, LOGGED, Note, STEP};
 use chaos_plan::facts::steps::{Listing, Trigger};
 use chaos_property::{OutageKind, Timeline};
 use chaos_text::text::bare;
@@ -205,8 +205,11 @@ fn events<'a>(graph: &Graph<'a>) -> Vec<(Nanos, NodeId, Event<'a>)> {
             events.push((traced.time, traced.node, Event::Observed(&traced.observation)));
         }
     }
+    let scenario = graph.run.plan.target.scenario_command().map(|command| command.log_prefix());
     for traced in log_times::lines(execution) {
-        if let Observation::Note { text, .. } = traced.observation {
+        if let Observation::Note { text, .. } = traced.observation
+            && scenario.as_ref().is_none_or(|prefix| !text.starts_with(prefix.trim_end()))
+        {
             events.push((traced.time, traced.node, Event::Printed(text)));
         }
     }
@@ -242,8 +245,10 @@ fn inferred<'a>(graph: &Graph<'a>) -> Vec<Step<'a>> {
     let (mut steps, mut open) = (Vec::<Step<'a>>::new(), vec![None; graph.nodes.len()]);
     for (time, node, event) in events(graph) {
         let open: &mut Option<usize> = &mut open[usize::from(node.0) - 1];
+        let is_requested = matches!(&event, Event::Observed(note) if note.event() == STEP);
         let continues = open.is_some_and(|step| match &event {
             Event::Restart | Event::Call => false,
+            _ if is_requested => false,
             Event::Arrival(_) => time == steps[step].time,
             Event::Printed(_) if steps[step].printed.len() == MAX_LINES => false,
             Event::Sent(message) if is_reply(graph, &steps[step], *message) => true,
@@ -268,6 +273,8 @@ fn inferred<'a>(graph: &Graph<'a>) -> Vec<Step<'a>> {
             Event::Sent(message) => step.sent.push(message),
             Event::Call => {}
         }
+        // A step of a scenario is not the node's, so it has a row of its own.
+        open.take_if(|_| is_requested);
     }
     steps
 }

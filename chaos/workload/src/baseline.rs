@@ -127,7 +127,7 @@ fn operations(workload: &Workload, seed: u64) -> Vec<String> {
 fn may_be_scarce(workload: &Workload, used: &[&Operation]) -> bool {
     let (api, server) = (Api::of(&workload.profile), workload.target.server());
     let has_rules = !workload.oracle.refusals.is_empty()
-        || workload.oracle.invariants.iter().any(|invariant| invariant.check.is_some())
+        || workload.has_check_program()
         || server.and_then(|it| it.http()).is_some_and(|it| it.client_errors().next().is_some());
     let only_compares = used.iter().all(|it| it.reads || is_compare_and_set(it.f));
     has_rules || only_compares || api.profile.write.is_some_and(|f| api.creating.contains(&f))

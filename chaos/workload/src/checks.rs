@@ -27,7 +27,7 @@ pub(super) fn properties(
     };
     let named: Option<Vec<Property>> =
         file.checks.as_ref().map(|all| all.iter().map(possible).collect()).transpose()?;
-    let script = file.steps.is_some().then_some(Property::SCRIPT);
+    let script = file.script().map(|_| Property::SCRIPT);
     let mut checks = named.unwrap_or_else(|| {
         let own = of_profile(file, profile, target).into_iter();
         let own =
@@ -49,7 +49,11 @@ pub(super) fn properties(
     let is_lossy = file.at_most_once.as_ref().is_some_and(|key| key.value);
     let once =
         (is_lossy && checks.contains(&Property::QUEUE_DELIVERY)).then_some(Property::QUEUE_ONCE);
-    for implied in [script, efficiency, invariants, refusals, suite, once].into_iter().flatten() {
+    let model =
+        file.model_program().map(|_| Property::LINEARIZABLE).filter(|_| file.checks.is_none());
+    for implied in
+        [model, script, efficiency, invariants, refusals, suite, once].into_iter().flatten()
+    {
         checks.extend(Some(implied).filter(|it| !checks.contains(it)));
     }
     weaken(document, file.consistency.as_ref(), checks)
@@ -219,6 +223,7 @@ pub(super) fn accepted(
     document: Document<'_>,
     written: BTreeMap<String, Spanned<Option<String>>>,
     has_expect: bool,
+    target: &TargetPlan,
 ) -> Result<BTreeMap<Id, String>, Diagnostic> {
     let mut all = BTreeMap::new();
     for (id, Spanned { value, place }) in written {
@@ -230,7 +235,9 @@ pub(super) fn accepted(
             ));
         }
         let id: Id = id.parse().map_err(error)?;
-        if Property::parse(id.property()).map_err(error)? == Property::SCRIPT {
+        if Property::parse(id.property()).map_err(error)? == Property::SCRIPT
+            && target.scenario.is_none()
+        {
             return Err(error(
                 "a step that fails ends its script, so it cannot be accepted: change the step"
                     .to_owned(),

@@ -8,6 +8,7 @@ use super::{Workload, baseline, commands, long_fault, operations, script, strike
 use chaos_node::behaviour::Api;
 use chaos_node::{Nanos, NodeId, Rng, Value};
 use chaos_plan::faults::NodeSpec;
+use chaos_plan::plan::is_model_program;
 use chaos_plan::plan::script::ScriptStep;
 use chaos_plan::plan::{
     Baseline, ClientPlan, ExactPlan, Load, Oracle, Overtime, Plan, PlanId, PlannedFault, Property,
@@ -68,7 +69,13 @@ pub fn with_faults(workload: &Workload, seed: u64, faults: Vec<PlannedFault>) ->
 }
 
 fn load(workload: &Workload, clients: Vec<ClientPlan>) -> Load {
-    let unmodelled = workload.profile.operations.iter().filter(|operation| !operation.modelled);
+    let is_in_program =
+        |f| is_model_program(&workload.oracle.model) && workload.target.is_own_operation(f);
+    let unmodelled = workload
+        .profile
+        .operations
+        .iter()
+        .filter(|operation| !operation.modelled && !is_in_program(operation.f));
     let has_own_state =
         workload.read.own_state || workload.oracle.checks.contains(&Property::EVENTUAL);
     Load {
@@ -166,7 +173,8 @@ pub fn choose(workload: &Workload, seed: u64) -> Workload {
     if decides_keys(&chosen) {
         (chosen.keys, chosen.hot_keys) = (40, Some(2));
     }
-    if chosen.varies_load() && chosen.cold_write().is_some() {
+    // With a `check` program, only the search's scripts add keys, so that stored seeds keep their plans.
+    if chosen.varies_load() && chosen.cold_write().is_some() && !chosen.has_check_program() {
         pick(&operations::COLD_KEYS, &mut chosen.cold_keys, &mut Rng::stream(seed, "cold keys"));
     }
     chosen

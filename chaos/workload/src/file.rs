@@ -8,7 +8,7 @@ use chaos_check::check::PropertySchema;
 use chaos_notation::units::{OneOf, Rate, Time, ValueSize};
 use chaos_notation::{LinksFile, Location, Spanned};
 use chaos_plan::faults::{DefaultFaults, FaultFile};
-use chaos_plan::plan::{Invariant, LoggedCrashes, Property, Refusals};
+use chaos_plan::plan::{Invariant, LoggedCrashes, Property, Refusals, is_model_program};
 use schemars::JsonSchema;
 use serde::Deserialize;
 use std::collections::BTreeMap;
@@ -83,6 +83,9 @@ pub(super) struct File {
     /// its time limit: by default a minute plus the times of `wait`, `wait-between`, `no-leader`, `same-term` and
     /// `no-commit`, but at least 120s.
     pub(super) steps: Option<Spanned<Steps>>,
+    /// Instead of `steps`: a shell command that requests each step over HTTP, and must exit with 0 (`chaos help
+    /// scenarios`). `duration` becomes its time limit: 120s by default.
+    pub(super) scenario: Option<Spanned<String>>,
     /// Whether each seed samples which faults are on, how often they occur and how long they last (swarm testing): true
     /// by default. Seeds then also vary some `options` that the workload leaves unset.
     pub(super) swarm: Option<bool>,
@@ -127,8 +130,8 @@ pub(super) struct File {
     #[serde(default)]
     #[schemars(with = "Vec<String>")]
     pub(super) allow_warnings: Vec<Spanned<String>>,
-    /// The data type that the history is checked against, such as `kv` (see `chaos list`). The default depends on the
-    /// target.
+    /// The data type that the history is checked against, such as `kv` (see `chaos list`), or a program such as
+    /// `./model.py` (`chaos help scenarios`). The default depends on the target.
     pub(super) model: Option<Spanned<String>>,
     /// The consistency model of reads: `linearizable` by default. Weaker models are `eventual`, `read-your-writes` and
     /// `monotonic-reads`.
@@ -158,6 +161,17 @@ pub(super) struct File {
 }
 
 impl File {
+    /// The location of `model`, if that names a program.
+    pub(super) fn model_program(&self) -> Option<Location> {
+        self.model.as_ref().filter(|model| is_model_program(&model.value)).map(|model| model.place)
+    }
+
+    /// The key `steps` or `scenario`, with its location.
+    pub(super) fn script(&self) -> Option<(&'static str, Location)> {
+        let steps = self.steps.as_ref().map(|steps| ("steps", steps.place));
+        steps.or(self.scenario.as_ref().map(|scenario| ("scenario", scenario.place)))
+    }
+
     pub(super) fn place_of_duration(&self) -> Location {
         self.duration.as_ref().map_or(Location::UNKNOWN, |time| time.place)
     }

@@ -42,7 +42,7 @@ pub use file::schema;
 pub use loader::MOST_OPERATIONS;
 pub use loader::load;
 pub use long_fault::longest_timeout;
-pub use script::steps_of;
+pub use script::{StepReader, steps_of};
 pub use stored::Sampling;
 pub use unchecked::{possible_gaps, unchecked};
 pub use variants::Variant;
@@ -182,6 +182,9 @@ impl Workload {
     pub fn fault_names(&self) -> BTreeSet<String> {
         match self.script.is_empty() {
             true => self.sources().map(|source| source.kind.to_owned()).collect(),
+            false if self.target.scenario.is_some() => {
+                BTreeSet::from(["those of `scenario`".to_owned()])
+            }
             false if !script::has_faults(&self.script) => BTreeSet::new(),
             false => BTreeSet::from(["those in `steps`".to_owned()]),
         }

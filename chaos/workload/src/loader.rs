@@ -15,7 +15,7 @@ use chaos_notation::units::{OneOf, Rate, Time};
 use chaos_notation::{Diagnostic, Document, Location, Spanned, Tree};
 use chaos_plan::faults::{self, DefaultFaults, FaultFile, Source, disk, reset, upgrade, vanish};
 use chaos_plan::plan::{ClientPolicy, Oracle};
-use chaos_plan::plan::{MOST_NODES, NO_MODEL, Property, TargetPlan, Timeouts};
+use chaos_plan::plan::{MOST_NODES, NO_MODEL, Property, TargetPlan, Timeouts, is_model_program};
 use chaos_plan::targets::{OptionValues, Subject, Targets};
 use chaos_plan::validation::known_model;
 use std::collections::{BTreeMap, BTreeSet};
@@ -41,6 +41,7 @@ pub fn load(file: &str, text: &str, targets: &Targets) -> Result<Workload, Diagn
     let load = |mut raw: File| {
         let mut defaults = Defaults::USUAL;
         if let Some(target) = &mut raw.target {
+            target.value.set_scenario(raw.scenario.is_some());
             TargetReader { document, targets }.read_project(&mut target.value)?;
             target.value.add_operations(&own);
             defaults = target.value.defaults();
@@ -62,6 +63,7 @@ pub fn load(file: &str, text: &str, targets: &Targets) -> Result<Workload, Diagn
             workload.diagnostics.extend(cut);
         }
         if !own.is_empty()
+            && !is_model_program(&workload.oracle.model)
             && workload.oracle.invariants.iter().all(|invariant| invariant.check.is_none())
         {
             let names = own.names.iter().cloned().collect();
@@ -93,7 +95,8 @@ impl Loader<'_> {
         sizes: Vec<u16>,
         nodes: u16,
     ) -> Result<Workload, Diagnostic> {
-        let (document, profile, scripted) = (self.document, profile(&subject), raw.steps.is_some());
+        let (document, profile, scripted) =
+            (self.document, profile(&subject), raw.script().is_some());
         let mut duration = self.duration(raw.duration.clone(), scripted)?;
         let checks = checks::properties(self.document, &raw, (&target, &subject), &profile)?;
         let implied_faults = implied_faults(&raw, &target, nodes);
@@ -159,7 +162,7 @@ impl Loader<'_> {
             is_external: subject.system().is_some(),
             requested: raw.checks.into_iter().flatten().map(|check| check.value).collect(),
             default_settle: raw.settle.is_none().then(|| own_settle(&subject, &checks)),
-            accepted: checks::accepted(document, raw.accept, raw.expect.is_some())?,
+            accepted: checks::accepted(document, raw.accept, raw.expect.is_some(), &target)?,
             expect: checks::expect(document, raw.expect, &checks, &target)?,
             allowed_warnings: checks::allowed_warnings(document, raw.allow_warnings)?,
             oracle: Oracle {
@@ -194,9 +197,17 @@ impl Loader<'_> {
         raw: &mut File,
         sizes: &[u16],
     ) -> Result<(TargetPlan, Subject, OptionValues), Diagnostic> {
-        let (target, subject, options) = self.target_reader().target(raw.target.take(), sizes)?;
-        self.check_script(raw)?;
+        let (mut target, subject, options) =
+            self.target_reader().target(raw.target.take(), sizes)?;
+        target.scenario = raw.scenario.as_ref().map(|command| command.value.clone());
+        self.check_script(raw, &target)?;
         self.check_clientless(raw, &target)?;
+        if let Some(place) =
+            raw.model_program().filter(|_| raw.may_lose.is_some() || raw.consistency.is_some())
+        {
+            let message = "a model that is a program is checked for `linearizable` alone: remove `may_lose` and `consistency`";
+            return Err(self.mistake(place, message.to_owned()));
+        }
         Ok((target, subject, options))
     }
 
@@ -211,7 +222,7 @@ impl Loader<'_> {
         let leaders = subject.system().is_none_or(|system| system.tells_leaders());
         let (document, pace, names) = (self.document, self.defaults.pace, &target.aliases());
         let mut reader = faults::Reader { document, nodes, names, duration, leaders, pace, place };
-        let written = (raw.steps.is_some() || target.is_test())
+        let written = (raw.script().is_some() || target.is_test())
             .then(Vec::new)
             .or(raw.faults.as_mut().map(std::mem::take));
         let level = match &written {
@@ -224,7 +235,10 @@ impl Loader<'_> {
         faults.retain(|default| listed.iter().all(|own| own.kind != default.kind));
         faults.extend(listed);
         let api = self.client_api(raw, (target, subject), nodes)?;
-        let script = script::read(reader, raw.steps.take(), api)?;
+        if let Some(scenario) = &raw.scenario {
+            return Ok((faults, vec![Part::scenario(scenario.place.line, &reader, api)]));
+        }
+        let script = script::read(reader, raw.steps.take(), &api)?;
         let all: Vec<_> = faults.iter().chain(script::sources(&script)).collect();
         self.check_upgrade(&all, target, nodes)?;
         Ok((faults, script))
@@ -267,7 +281,7 @@ impl Loader<'_> {
         let of_cluster = [
             raw.nodes.as_ref().map(|it| it.place),
             raw.faults.iter().flatten().next().map(|it| it.place),
-            raw.steps.as_ref().map(|it| it.place),
+            raw.script().map(|(_, place)| place),
         ];
         if let Some(place) = of_cluster.into_iter().flatten().next().filter(|_| target.is_test()) {
             return Err(self.mistake(place, "a `test` has no cluster: remove this key".to_owned()));
@@ -290,12 +304,23 @@ impl Loader<'_> {
         Err(self.mistake(place, "this key needs clients: add `client` to the target".to_owned()))
     }
 
-    fn check_script(&self, raw: &File) -> Result<(), Diagnostic> {
-        let Some(steps) = raw.steps.as_ref().filter(|_| raw.faults.is_some()) else {
-            return Ok(());
+    fn check_script(&self, raw: &File, target: &TargetPlan) -> Result<(), Diagnostic> {
+        let Some((key, place)) = raw.script() else { return Ok(()) };
+        let server = target.server().filter(|server| server.has_scenario);
+        let other = match () {
+            () if raw.faults.is_some() => "faults",
+            () if raw.steps.is_some() && raw.scenario.is_some() => "scenario",
+            () if server.is_some_and(|server| server.tests.is_some()) => "tests",
+            () if server.is_some_and(|server| server.templates.is_some()) => "templates",
+            () if target.scenario.as_ref().is_some_and(|command| command.trim().is_empty()) => {
+                return Err(self.mistake(place, "the command of `scenario` is empty".to_owned()));
+            }
+            () => return Ok(()),
         };
-        let message = "`steps` and `faults` exclude each other: remove one of them".to_owned();
-        Err(self.mistake(steps.place, message))
+        Err(self.mistake(
+            place,
+            format!("`{key}` and `{other}` exclude each other: remove one of them"),
+        ))
     }
 
     fn sizes(
@@ -485,7 +510,9 @@ impl Loader<'_> {
         let Some(written) = written else { return Ok(None) };
         let mistake = match written.value {
             true if scripted => {
-                format!("`steps` and `{key}` exclude each other: remove one of them")
+                format!(
+                    "`{key}` and a script (`steps` or `scenario`) exclude each other: remove one of them"
+                )
             }
             true if nodes < 3 => format!("a {key} needs at least 3 nodes, or no majority is left"),
             true if read.own_state => {

@@ -25,11 +25,16 @@ const SPREAD: u64 = 400;
 const SLOWDOWN: u64 = 100;
 
 impl Workload {
-    /// Whether runs may add seldom-written keys. The user's own checks may depend on the number of keys, and forbid it.
+    /// Whether runs may add seldom-written keys. The reasons in `refusals` may depend on the number of keys, and forbid it.
     fn may_have_cold_keys(&self) -> bool {
-        let has_rules = !self.oracle.refusals.is_empty()
-            || self.oracle.invariants.iter().any(|it| it.check.is_some());
-        self.is_default.keys && self.keys > 1 && self.hot_keys.is_none() && !has_rules
+        self.is_default.keys
+            && self.keys > 1
+            && self.hot_keys.is_none()
+            && self.oracle.refusals.is_empty()
+    }
+
+    pub(super) fn has_check_program(&self) -> bool {
+        self.oracle.invariants.iter().any(|invariant| invariant.check.is_some())
     }
 
     /// Whether a check limits a rate, such as leader changes, and so needs the stated load and frequency of faults.

@@ -66,6 +66,9 @@ pub(super) struct TargetSettings {
     /// What was read of the Compose project.
     #[serde(skip)]
     project: Option<(ComposePlan, Nanos)>,
+    /// Whether the workload has a `scenario`.
+    #[serde(skip)]
+    has_scenario: bool,
     #[serde(skip)]
     own_operations: OwnOperations,
     /// Starts the nodes one by one, for a cluster that forms by joining. A node without data gets extra arguments in
@@ -191,6 +194,7 @@ impl TargetSettings {
             || self.test.is_some()
             || self.templates.is_some()
             || self.tests.is_some()
+            || (self.has_scenario && (self.run.is_some() || self.roles.is_some()))
     }
 
     fn has_containers(&self) -> bool {
@@ -203,6 +207,12 @@ impl TargetSettings {
 }
 
 impl TargetFile {
+    pub(super) fn set_scenario(&mut self, has_scenario: bool) {
+        if let TargetFile::Settings(settings) = self {
+            settings.has_scenario = has_scenario;
+        }
+    }
+
     /// Adds or replaces target options. `place` is the location of the target in the file.
     pub(super) fn add_options(
         &mut self,
@@ -347,8 +357,8 @@ impl TargetReader<'_> {
                 format!("which service do clients talk to? Add `service:` with one of: {names}");
             return Err(self.document.mistake(place, message));
         }
-        if raw.setup.is_none() && raw.tests.is_none() {
-            // Only `setup` and `tests` use published ports. Listing them would change the hashes of saved plans.
+        if raw.setup.is_none() && raw.tests.is_none() && !raw.has_scenario {
+            // Only `setup`, `tests` and a scenario use published ports. Listing them would change the hashes of saved plans.
             project.plan.published.clear();
         }
         // The target's `ready` is for the services that clients talk to.
@@ -402,6 +412,7 @@ impl TargetReader<'_> {
             system,
             mutant: raw.mutant.as_ref().map(|mutant| mutant.value.clone()),
             options: Options(first.collect()),
+            scenario: None,
         };
         let target =
             self.targets.of(&plan).map_err(|message| self.document.mistake(place, message))?;
@@ -430,6 +441,7 @@ impl TargetReader<'_> {
     }
 
     /// The name of a known target, or the description of the user's own server.
+    #[allow(clippy::too_many_lines, reason = "it has one line for each key")]
     fn named_or_described(
         &self,
         raw: &TargetSettings,
@@ -497,6 +509,7 @@ impl TargetReader<'_> {
             memory: raw.memory.map(|it| it.0),
             disk: raw.disk.map(|it| it.0),
             tests: raw.tests.clone().map(|tests| tests.value),
+            has_scenario: raw.has_scenario,
         };
         match self.targets.server(&described) {
             Ok(_) => Ok((server::NAME.to_owned(), Some(described))),

@@ -48,7 +48,8 @@ pub use kind::{Kind, Traits, UnknownModel};
 pub use online::{FollowError, Online, OnlineError, Refuted, Standing};
 pub use search::partition::{Partition, partitions};
 pub(crate) use search::space::{Code, Make, Need, Space, StateId};
-pub(crate) use story::retell::retell;
+#[doc(hidden)]
+pub use story::retell::retell;
 pub use story::retell::{Attempt, Placed, Retold};
 pub(crate) use story::violation::Told;
 pub use story::violation::{Cause, Ending, Producer, Violation, WhyOut};

@@ -13,12 +13,13 @@ use std::path::{Path, PathBuf};
 use std::str::FromStr;
 
 /// The options that cannot be given with `--resume`, because the campaign's folder already stores their values.
-const FIXED: [&str; 31] = [
+const FIXED: [&str; 32] = [
     "state",
     "read_state",
     "without",
     "tests",
     "tests_in",
+    "scenario",
     "random",
     "no_vary",
     "vary_first",
@@ -63,6 +64,10 @@ pub struct CampaignOptions {
     #[arg(long, value_name = "SERVICE", requires = "tests")]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tests_in: Option<String>,
+    /// A test that injects its own faults, such as 'pytest test_failover.py' (`chaos help scenarios`)
+    #[arg(long, value_name = "COMMAND", conflicts_with = "tests")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub scenario: Option<String>,
     /// Leave these services of a Compose project out
     #[arg(long, value_name = "SERVICE", value_delimiter = ',')]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -197,9 +202,9 @@ impl CampaignOptions {
         flags.into_iter().find(|(is_given, _)| *is_given && self.is_auto()).map(|(_, flag)| flag)
     }
 
-    /// Whether `--tests` or `--without` modifies the workloads, so that their files and a seed do not reproduce a plan.
+    /// Whether `--tests`, `--scenario` or `--without` modifies the workloads, so that their files and a seed do not reproduce a plan.
     pub fn changes_target(&self) -> bool {
-        self.tests.is_some() || !self.without.is_empty()
+        self.tests.is_some() || self.scenario.is_some() || !self.without.is_empty()
     }
 }
 

@@ -11,9 +11,11 @@ use std::path::{Path, PathBuf, absolute};
 
 /// The working directory, if a workload runs commands that the user wrote, which may have relative paths.
 pub fn here(workloads: &[Workload]) -> Option<String> {
-    let is_needed = workloads
-        .iter()
-        .any(|workload| has_commands(&workload.target) || !workload.oracle.invariants.is_empty());
+    let is_needed = workloads.iter().any(|workload| {
+        has_commands(&workload.target)
+            || !workload.oracle.invariants.is_empty()
+            || chaos::plan::is_model_program(&workload.oracle.model)
+    });
     env::current_dir().ok().filter(|_| is_needed).map(|here| here.display().to_string())
 }
 
@@ -76,6 +78,7 @@ pub(super) fn commands(target: &TargetPlan) -> impl Iterator<Item = &String> {
     let projects = target.server().into_iter().filter_map(|server| server.compose.as_ref());
     commands
         .chain(target.program().unwrap_or_default().iter())
+        .chain(&target.scenario)
         .chain(projects.flat_map(|it| &it.files))
 }
 

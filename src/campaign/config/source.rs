@@ -40,11 +40,14 @@ fn replayed(plan: &Plan) -> WorkloadStart {
         mutant: plan.target.mutant.clone(),
         faults: (plan.all_faults().map(|fault| fault.kind()))
             .chain(plan.script().iter().filter_map(|step| step.act.fault_kind()))
+            .chain(plan.scenario().map(|_| "those of `scenario`"))
             .map(str::to_owned)
             .collect(),
         clientless: plan.target.is_clientless()
             && plan.load.template.is_none()
+            && plan.scenario().is_none()
             && !plan.target.is_election(),
+        has_scenario: plan.scenario().is_some(),
         test: plan.target.is_test(),
         ..WorkloadStart::default()
     }
@@ -67,9 +70,11 @@ impl Source {
                         && !own.target.is_test()
                         && !own.target.is_election()
                         && own.templates.is_empty()
+                        && own.target.scenario.is_none()
                         && !own.oracle.checks.contains(&Property::SUITE),
                     needs_effect: own.script.is_empty() && own.sampling.needs_effect(),
                     has_only_steps: !own.script.is_empty() && own.clients == 0,
+                    has_scenario: own.target.scenario.is_some(),
                     test: own.target.is_test(),
                     diagnostics: own.diagnostics.clone(),
                     unchecked: chaos::workload::unchecked(own),

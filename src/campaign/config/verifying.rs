@@ -266,6 +266,7 @@ fn originals(folder: &Path, measured: &Plan, world: &WorldOptions) -> Result<Vec
 
 pub(super) fn use_programs(present: &Plan, plan: &mut Plan) {
     plan.target.system.clone_from(&present.target.system);
+    plan.target.scenario.clone_from(&present.target.scenario);
     plan.schedule.wait.startup = present.schedule.wait.startup;
     if present.target.has_test_command() {
         let only_test = plan.only_test();

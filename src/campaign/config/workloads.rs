@@ -41,7 +41,7 @@ impl WorkloadText {
         Ok(WorkloadText { text, file, pinned: None, project: None })
     }
 
-    /// Writes `--tests` and `--without` into the workload's `target`. `--without` adds to the list that the file has.
+    /// Writes `--scenario`, `--tests` and `--without` into the workload. `--without` adds to the list that the file has.
     pub fn apply(&mut self, options: &CampaignOptions) -> Result<(), Failure> {
         if !options.changes_target() {
             return Ok(());
@@ -49,6 +49,10 @@ impl WorkloadText {
         let place = self.file.display();
         let parsed = serde_saphyr::from_str::<serde_json::Value>(&self.text);
         let mut workload = parsed.with_context(|| place.to_string()).usage()?;
+        if let Some((command, keys)) = options.scenario.as_ref().zip(workload.as_object_mut()) {
+            keys.retain(|key, _| !["faults", "default_faults", "steps"].contains(&key.as_str()));
+            keys.insert("scenario".to_owned(), json!(command));
+        }
         let mut target = workload.get_mut("target").and_then(serde_json::Value::as_object_mut);
         if let Some(run) = &options.tests {
             let unfit =

@@ -352,7 +352,8 @@ fn words(spec: &Spec) -> BTreeSet<String> {
     for (target, workload) in spec.source.systems().into_iter().zip(saved.unwrap_or_default()) {
         let keys = serde_saphyr::from_str(&workload.text).unwrap_or_default();
         add_commands(&keys, target, &mut commands);
-        commands.extend(target.program().unwrap_or_default().iter().cloned());
+        commands
+            .extend(target.program().unwrap_or_default().iter().chain(&target.scenario).cloned());
         if let Some(server) = target.server()
             && !server.is_self_contained()
         {
@@ -369,7 +370,7 @@ fn words(spec: &Spec) -> BTreeSet<String> {
 /// Invariants and faults have commands, too, also in variants and steps.
 fn add_commands(keys: &Value, target: &TargetPlan, commands: &mut Vec<String>) {
     for (key, value) in keys.as_object().into_iter().flatten() {
-        if key == "check"
+        if ["check", "model"].contains(&key.as_str())
             || (["run", "heal"].contains(&key.as_str()) && !target.is_self_contained())
         {
             commands.extend(value.as_str().map(str::to_owned));

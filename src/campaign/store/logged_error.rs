@@ -28,11 +28,11 @@ pub fn logged_error(plan: &Plan, execution: &Execution) -> Option<String> {
     exit(plan, execution).or(printed)
 }
 
-/// Removes the output of the project's test suite from a log. The first node's log includes it, and the suite may fail during
+/// Removes the output of the project's test suite or scenario from a log. The first node's log includes it, and the suite may fail during
 /// faults.
 fn without_suite<'a>(plan: &Plan, log: &'a str) -> Cow<'a, str> {
-    let Some(suite) = plan.load.template.as_ref().and_then(|it| it.of_kind(CommandKind::Suite))
-    else {
+    let suite = plan.load.template.as_ref().and_then(|it| it.of_kind(CommandKind::Suite));
+    let Some(suite) = suite.cloned().or_else(|| plan.target.scenario_command()) else {
         return log.into();
     };
     let prefix = suite.log_prefix();

@@ -152,6 +152,7 @@ mod tests {
     #[test]
     fn a_success_in_any_part_is_evidence() {
         let options = Options {
+            model_name: String::new(),
             promises: vec![Promise::Linearizable],
             names_levels: false,
             is_default: true,

@@ -9,7 +9,7 @@ use crate::report::stored::is_run;
 use chaos::check::PropertyExt;
 use chaos::check::{Outcome, Status, Verdict};
 use chaos::diagnostic::Diagnostic;
-use chaos::plan::{NO_MODEL, Plan, Property};
+use chaos::plan::{NO_MODEL, Plan, Property, is_model_program};
 use std::path::Path;
 use std::time::Instant;
 
@@ -32,6 +32,9 @@ pub(super) fn check(
     let mut answers = Vec::new();
     if checks.is_empty() {
         answers = without_promise(path, plan, options, start)?;
+    } else if is_model_program(&plan.oracle.model) {
+        // This refuses to run the program.
+        return by_model(path, Some(plan), options, start);
     } else if checks.contains(&Property::LINEARIZABLE)
         && plan.oracle.refusals.is_empty()
         && plan.oracle.allowed_loss.is_none()
@@ -57,6 +60,9 @@ pub(super) fn check(
 /// Another model may pass a history that has violated the run's own, but not one that no longer shows that violation.
 pub(super) fn lost_violation(folder: &Path, options: &Options) -> Result<Option<Answer>, Failure> {
     let saved = read_without_messages(folder).usage()?;
+    if is_model_program(&saved.plan.oracle.model) {
+        return Ok(None);
+    }
     let violated = saved.outcomes.iter().filter_map(Outcome::violation);
     let checks = violated.map(|violation| violation.property).filter(|own| reads_history(*own));
     let (plan, start) = (saved.plan.with_checks(checks.collect()), Instant::now());
@@ -101,6 +107,7 @@ fn left_out(path: &Path, saved: &SavedRun, has_violation: bool) -> Vec<Answer> {
 
 fn reads_history(property: Property) -> bool {
     property.reads_history()
+        || property.name() == "record-append"
         || chaos_transactions::PROPERTIES.iter().any(|known| known.name == property.name())
 }
 

@@ -41,7 +41,7 @@ fn is_checked(model: Model, operation: &Operation, linearizes: bool) -> bool {
     let (f, output) = (operation.f.as_str(), &operation.output);
     let kind = match model {
         Model::Sequential(kind) => kind,
-        Model::Transactions(Subject::Isolation(_)) => return true,
+        Model::Transactions(Subject::Isolation(_)) | Model::Program => return true,
         Model::Transactions(Subject::Invariant(_)) => return f != "transfer",
         Model::Maelstrom(_) => return !matches!(f, "add" | "broadcast"),
     };

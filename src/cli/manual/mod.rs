@@ -25,6 +25,7 @@ pub(super) fn schema(args: &SchemaArgs) -> Result<ExitCode, Failure> {
         SchemaArg::Reference => reference::reference(&workload::schema()).unavailable()?,
         SchemaArg::Properties => properties(),
         SchemaArg::Diagnostics => diagnostics(),
+        SchemaArg::Python => chaos::PYTHON_MODULE.to_owned(),
         SchemaArg::Kubernetes => remote::TEMPLATE.to_owned(),
     })?;
     Ok(ExitCode::Valid)

@@ -31,6 +31,7 @@ const PAGES: &[Page] = pages! {
     "first-workload" "guides/INIT"
     "orders" "guides/ORDERS"
     "invariants" "guides/INVARIANTS"
+    "scenarios" "guides/SCENARIOS"
     "operators" "guides/OPERATORS"
     "jepsen" "guides/JEPSEN"
     "tests" "guides/YOUR_TESTS"

@@ -26,8 +26,11 @@ pub(super) fn applies(end: &CampaignEnd) -> bool {
 pub(super) fn properties(out: &mut String, end: &CampaignEnd, verbose: bool, paint: Paint) {
     let (mut held, unchecked): (Vec<_>, Vec<_>) =
         checks(end).into_iter().partition(|(_, checked)| checked.held > 0);
-    // Every system has these, so they say least about this one.
-    held.sort_by_key(|(property, _)| [Property::NO_CRASH, Property::RECOVERY].contains(property));
+    // The user's own assertions come first, and last what is demanded of every system.
+    held.sort_by_key(|(property, _)| {
+        let is_own = [Property::SCRIPT, Property::INVARIANTS].contains(property);
+        (!is_own, [Property::NO_CRASH, Property::RECOVERY].contains(property))
+    });
     let (main, rest) =
         held.split_at(if verbose || held.len() <= SHOWN { held.len() } else { MAIN });
     let width = main.iter().map(|(property, _)| property.name().len()).fold(15, usize::max) + 2;

@@ -15,7 +15,7 @@ pub(super) fn missing(returns: Returns) -> Option<Reply> {
         Returns::Anything | Returns::Text | Returns::Message | Returns::Holder => Value::Nil,
         Returns::Whether | Returns::Removed => Value::Bool(false),
         Returns::Sum => Value::Int(0),
-        Returns::Texts | Returns::Numbers => Value::List(Vec::new()),
+        Returns::Texts | Returns::Numbers | Returns::Records => Value::List(Vec::new()),
         _ => return None,
     }))
 }
@@ -96,8 +96,15 @@ fn convert(returns: Returns, found: &Json, each: &str) -> Option<Value> {
         (Returns::Token, Json::Null | Json::Bool(false)) => Some(Value::Bool(false)),
         (Returns::Sum | Returns::Token | Returns::Holder, _) => number(found),
         // Go writes an empty list so.
-        (Returns::Texts | Returns::Numbers, Json::Null) => Some(Value::List(Vec::new())),
+        (Returns::Texts | Returns::Numbers | Returns::Records, Json::Null) => {
+            Some(Value::List(Vec::new()))
+        }
         (Returns::Texts, _) => list(text).map(Value::List),
+        (Returns::Records, _) => list(|record| match record.as_array().map(Vec::as_slice) {
+            Some([offset, own]) => Some(Value::List(vec![number(offset)?, text(own)?])),
+            _ => text(record),
+        })
+        .map(Value::List),
         (Returns::Numbers, _) => list(number).map(Value::List),
         (Returns::Balances, Json::Object(accounts)) => {
             convert(returns, &accounts.values().cloned().collect(), each)
@@ -119,6 +126,7 @@ fn words(returns: Returns) -> &'static str {
         Returns::Texts | Returns::Numbers | Returns::Balances => {
             "list of plain values (for objects, add `each`)"
         }
+        Returns::Records => "list of texts, or of pairs [offset, text] (for objects, add `each`)",
         Returns::Leader => "list such as [\"n2\", 7]",
         _ => "value",
     }

@@ -1,8 +1,9 @@
 //! The faults between services, against `tests/services/caller.py`.
 
 use super::{BUSYBOX, Project};
-use crate::cli_support::{Ended, repository};
-use std::fs;
+use crate::cli_support::{Ended, repository, says};
+use std::fs::{self, Permissions};
+use std::os::unix::fs::PermissionsExt;
 use std::process::Command;
 
 const COMPOSE: &str = "
@@ -146,4 +147,34 @@ fn plans_of_earlier_releases_lack_the_faults_between_services() {
         found.is_some_and(|found| saved == found.edited(|new| new.id.rules = saved.id.rules))
     };
     assert!((0..20).map(|seed| draw::plan(&earlier, seed)).all(is_found));
+}
+
+#[test(slow, needs(Kernel, Root, Python, Program(BUSYBOX)))]
+fn a_scenario_cuts_an_application_off_from_its_database() {
+    let project = application();
+    project.home.write(".env", "FLAW=none");
+    let program = "import chaos_api, http.client
+cluster = chaos_api.Cluster()
+def serves():
+    connection = http.client.HTTPConnection('localhost', 8000, timeout=10)
+    connection.request('PUT', '/k', '1')
+    return connection.getresponse().status == 200
+assert serves()
+with cluster.partition('store'):
+    assert serves() == SURVIVES, 'web needs its store'
+assert serves()
+";
+    let run = |survives: &str| {
+        project.home.write(
+            "s.py",
+            &format!("#!/usr/bin/python3\n{}", program.replace("SURVIVES", survives)),
+        );
+        fs::set_permissions(project.home.path().join("s.py"), Permissions::from_mode(0o755))
+            .unwrap();
+        project.chaos(
+            "run compose.yaml --images images --exact --seed 1 --no-shrink --scenario ./s.py",
+        )
+    };
+    run("False").code(0);
+    says(&run("True").code(1), "AssertionError: web needs its store");
 }

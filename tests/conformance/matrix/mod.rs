@@ -65,6 +65,7 @@ fn allowed(row: &str) -> Option<&'static [(Behaviour, &'static str)]> {
             (AppliesTwice, AT_LEAST_ONCE),
             (SplitBrain, "the drain empties both copies, so only `queue-once` is violated"),
         ],
+        "records" => &[(AppliesTwice, "a record is appended at least once")],
         "consensus" => &[(AppliesTwice, "a second proposal changes nothing")],
         "unique-ids" => &[(AppliesTwice, "ids may have gaps")],
         "submit" => &[(AppliesTwice, "`confirm` says whether work is done, not how often")],

@@ -362,6 +362,21 @@ impl Arena {
         })
     }
 
+    /// Calls `work` in a network namespace.
+    pub(crate) fn enter<R: Send + 'static>(
+        &self,
+        network: Arc<Netns>,
+        work: impl FnOnce() -> io::Result<R> + Send + 'static,
+    ) -> io::Result<R> {
+        let home = self.pool.base.home.clone().ok_or(io::ErrorKind::Unsupported)?;
+        self.pool.launcher.run(move || {
+            network.enter()?;
+            let result = work();
+            home.enter()?;
+            result
+        })
+    }
+
     /// Starts a client in the given network namespace, or else in that of all clients.
     pub(crate) fn spawn_in(
         &self,

@@ -57,6 +57,7 @@ pub fn storage(plan: &TargetPlan, targets: &Targets) -> Storage {
 pub fn unsimulated(plan: &TargetPlan, targets: &Targets) -> Option<String> {
     let program = plan.program().map(|words| words.first().map_or("", String::as_str));
     let program = program.map(|program| format!("the target's program {program}"));
+    let program = program.or(plan.scenario.as_ref().map(|_| "a scenario".to_owned()));
     program.or_else(|| Some(system(plan, targets)?.name().to_owned()))
 }
 

@@ -67,7 +67,10 @@ impl Visible {
         let values: Vec<String> = names.filter_map(|name| env::var(name).ok()).collect();
         let commands = server.into_iter().flat_map(ServerPlan::commands);
         let commands = commands.chain(server.and_then(|server| server.version.as_ref()));
-        let texts = commands.chain(target.program().unwrap_or_default()).chain(&values);
+        let texts = commands
+            .chain(target.program().unwrap_or_default())
+            .chain(&target.scenario)
+            .chain(&values);
         for word in texts.flat_map(|text| words(text)) {
             self.add_code(word);
         }

@@ -104,7 +104,13 @@ const GENERAL: &[Check] = &[
     Check::new(&stability::PROPERTY, Measure::Elections)
         .is(&[Trait::LimitsRate])
         .within(TimeLimit::Faults),
-    Check::new(&script::PROPERTY, Measure::Scripts).within(TimeLimit::Step),
+    Check::new(&script::PROPERTY, Measure::Scripts).within(TimeLimit::Step).by(|plan, run| {
+        if plan.scenario().is_some() {
+            script::check_scenario(run)
+        } else {
+            script::check(run.execution)
+        }
+    }),
     Check::new(&lease_exclusive::PROPERTY, Measure::LeaseEvents).is(&[Trait::ForbidsOverlap]),
     Check::new(&lease_fencing::PROPERTY, Measure::LeaseEvents),
     Check::new(&same_answer::PROPERTY, Measure::Operations),

@@ -19,6 +19,7 @@ pub(crate) mod timeliness;
 
 pub use crate::properties::Property;
 pub use crate::properties::health::{EXITED, HEALTHY, UNHEALTHY};
+pub use crate::properties::linearizable::ModelProgram;
 pub use crate::properties::queue::excused_losses;
 pub use anomaly::NEVER_WRITTEN;
 pub use chaos_plan::diagnostic::Recovery;

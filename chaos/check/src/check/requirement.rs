@@ -18,6 +18,7 @@ impl Requirement {
             "same-answer" => &["echo"],
             "same-set" => &["set", "g-set", "broadcast", "log"],
             "same-sum" => &["counter", "g-counter", "pn-counter"],
+            "record-append" => &["records"],
             "offsets" => &["kafka"],
             "queue-delivery" | "queue-once" | "queue-order" => &["queue", "pop-queue"],
             "confirmation" => &["submit"],

@@ -69,7 +69,9 @@ const HEADLINES: [(&str, &str); 22] = [
 
 /// The headline of a violation, with details from its run: the failed script step, the broken promise, or the system's own terms.
 pub(super) fn headline_in_run(violation: &Violation, plan: &Plan, execution: &Execution) -> String {
-    if violation.property == Property::SCRIPT
+    if violation.property == Property::SCRIPT && plan.scenario().is_some() {
+        format!("Scenario failure `{}`", violation.flaw.replace("->-", " > "))
+    } else if violation.property == Property::SCRIPT
         && let Some(ScriptEnd::Failed(ScriptFailure { step, line: line @ 1.., .. })) =
             &execution.script
         && let Some(step) = step.checked_sub(1).and_then(|index| plan.script().get(index))

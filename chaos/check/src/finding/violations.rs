@@ -99,8 +99,10 @@ impl Symptom {
             || property == Property::CONFIRMATION
             || property.name() == CONSTANT_TOTAL
             || later.id.is_ambiguous();
-        if property == later.violation.property && is_one_finding {
-            return true;
+        if property == later.violation.property && (is_one_finding || property == Property::SCRIPT)
+        {
+            // Only a scenario has several failures of `script`, one for each failed test.
+            return is_one_finding;
         } else if self.violation.property.is_timed() || self.crashed.is_some() {
             return later.is_unavailability() && self.violation.events.is_empty();
         }
@@ -137,7 +139,10 @@ pub(super) fn symptoms(plan: &Plan, execution: &Recorded, outcomes: &[Outcome]) 
             };
             all.push(in_run(first));
             let others = others(first, plan, execution).into_iter();
-            all.extend(others.map(|evidence| Symptom::plain(Violation { property, evidence })));
+            let others = others.map(|evidence| Violation { property, evidence });
+            all.extend(others.map(|other| {
+                if property == Property::SCRIPT { in_run(&other) } else { Symptom::plain(other) }
+            }));
             let place = all[before].place;
             all.extend(flaws.iter().map(|milder| Symptom { place, ..in_run(milder) }));
         }
@@ -149,8 +154,8 @@ pub(super) fn symptoms(plan: &Plan, execution: &Recorded, outcomes: &[Outcome]) 
     all.sort_by_key(|it| it.place);
     let mut seen = BTreeSet::new();
     all.retain(|it| seen.insert(it.id.clone()));
-    if all.iter().any(|symptom| symptom.violation.property == Property::TESTS) {
-        add_subtests(&mut all, execution);
+    if all.iter().any(|symptom| plan.target.names_tests(symptom.violation.property)) {
+        add_subtests(&mut all, plan, execution);
     }
     all
 }
@@ -182,7 +187,7 @@ fn with_refused_write(mut all: Vec<Symptom>, plan: &Plan, execution: &Recorded) 
 
 /// Attaches failed subtests to the symptom of their parent test. Go fails `TEST` whenever `TEST/NAME` fails, and the rows of a
 /// table-driven test mostly fail for one reason, so they count as one failure.
-fn add_subtests(symptoms: &mut [Symptom], execution: &Recorded) {
+fn add_subtests(symptoms: &mut [Symptom], plan: &Plan, execution: &Recorded) {
     let mut failed = BTreeSet::new();
     for (_, note) in Note::all(execution) {
         if let Note::Command(mut end) = note {
@@ -193,7 +198,7 @@ fn add_subtests(symptoms: &mut [Symptom], execution: &Recorded) {
     // `0` follows `/` in ASCII, so this range holds exactly the names that begin with `TEST/`.
     let below = |test: &str| failed.range(format!("{test}/")..format!("{test}0"));
     for symptom in
-        symptoms.iter_mut().filter(|symptom| symptom.violation.property == Property::TESTS)
+        symptoms.iter_mut().filter(|symptom| plan.target.names_tests(symptom.violation.property))
     {
         let innermost = below(&symptom.violation.flaw).filter(|test| below(test).next().is_none());
         symptom.subtests = innermost.cloned().collect();
@@ -360,7 +365,7 @@ fn others(first: &Violation, plan: &Plan, execution: &Recorded) -> Vec<Evidence>
             }
             // A plan with a `focus` checks only one test, so the failures of other tests are ignored.
             Note::Command(CommandEnd { result: CommandResult::Failed(failure), .. })
-                if property == Property::TESTS && plan.load.focus.is_none() =>
+                if plan.target.names_tests(property) && plan.load.focus.is_none() =>
             {
                 for (test, summary) in
                     [(failure.kind, failure.summary)].into_iter().chain(failure.others)

@@ -1,8 +1,12 @@
 //! Linearizability (Herlihy & Wing 1990): the operations could have happened one at a time, each at
 //! some instant between its call and its return. The `chaos-checker` crate decides it.
 
+#[allow(clippy::disallowed_methods, reason = "an edge: it runs a program of the user's")]
+mod program;
 pub(crate) mod refused_write;
 mod stored;
+
+pub use program::ModelProgram;
 
 use super::refusals::as_reads;
 use super::wrong_read;
@@ -12,6 +16,7 @@ use chaos_checker::{
 use chaos_client::Completion;
 use chaos_consensus::evidence::noted;
 use chaos_node::Nanos;
+use chaos_plan::plan::is_model_program;
 use chaos_property::{Definition, Evidence, Execution, Run, Terms, Verdict};
 use refused_write::RefusedWrite;
 use std::collections::{BTreeMap, BTreeSet};
@@ -56,14 +61,19 @@ pub(crate) fn check_events(run: &Run<'_>, events: &[Event]) -> Verdict {
 
 /// Fails if the history is malformed or the model cannot read it.
 fn decide(terms: &Terms<'_>, events: &[Event], budget: &Budget<'_>) -> Result<Checked, String> {
+    if is_model_program(terms.model) {
+        return ModelProgram::start(terms.model)?.check(&operations(terms, events)?, budget);
+    }
     let (kind, history) = history(terms, events)?;
     kind.check(&history, budget).map_err(|error| error.to_string())
 }
 
 pub(crate) fn history(terms: &Terms<'_>, events: &[Event]) -> Result<(Kind, History), String> {
-    let kind = terms.model.parse().map_err(|error| format!("{error}"))?;
-    let history = History::from_events(modelled(terms, events).map(bare));
-    Ok((kind, history.map_err(|error| error.to_string())?))
+    Ok((terms.model.parse().map_err(|error| format!("{error}"))?, operations(terms, events)?))
+}
+
+fn operations(terms: &Terms<'_>, events: &[Event]) -> Result<History, String> {
+    History::from_events(modelled(terms, events).map(bare)).map_err(|error| error.to_string())
 }
 
 /// The events of the operations that the model knows.
@@ -87,9 +97,17 @@ fn bare(event: &Event) -> Event {
 pub fn retold(terms: &Terms<'_>, execution: &Execution) -> Option<(Vec<u64>, Retold)> {
     let events = &as_reads(&execution.history, terms.model);
     let budget = Budget { configurations: 100_000, ..Budget::default() };
+    let program = if is_model_program(terms.model) {
+        Some(ModelProgram::running(terms.model)?)
+    } else {
+        None
+    };
     let Ok(Checked::Invalid(violation)) = decide(terms, events, &budget) else { return None };
-    let (kind, history) = history(terms, events).ok()?;
-    let retold = kind.retell(&history, violation.key.as_ref(), &budget).ok()??;
+    let (history, key) = (operations(terms, events).ok()?, violation.key.as_ref());
+    let retold = match program {
+        Some(program) => program.retell(&history, key, &budget)?,
+        None => terms.model.parse::<Kind>().ok()?.retell(&history, key, &budget).ok()??,
+    };
     let known: Vec<&Event> = modelled(terms, events).collect();
     let calls = retold.operations.iter().map(|operation| index(&known, operation.invoke_index));
     Some((calls.collect::<Option<Vec<u64>>>()?, retold))

@@ -1,22 +1,44 @@
-//! Every step of the workload's script holds.
+//! Every step of the workload's script holds, or its scenario passes.
 
+use super::test_commands;
+use chaos_plan::facts::RecordedRun;
 use chaos_property::{Definition, Execution, Fact, ScriptEnd, ScriptFailure, Verdict};
 
 pub(crate) static PROPERTY: Definition = Definition {
     name: "script",
     about: "every step of the script did what it says",
-    demands: "Each expectation in the workload's `steps` must hold.",
+    demands: "Each expectation in the workload's `steps` must hold, and its `scenario` must inject a fault and exit with 0.",
     source: "",
     timed: true,
     check: |run| check(run.execution),
 };
 
-fn check(execution: &Execution) -> Verdict {
+pub(crate) fn check(execution: &Execution) -> Verdict {
     match &execution.script {
         Some(ScriptEnd::Passed) => Verdict::Valid,
         Some(ScriptEnd::Unseen(why)) => Verdict::Unknown(why.clone()),
         None => Verdict::Unknown("the script did not reach its end".to_owned()),
         Some(ScriptEnd::Failed(failure)) => failed(failure),
+    }
+}
+
+/// A scenario's violation is named after its failed test.
+pub(crate) fn check_scenario(run: &RecordedRun<'_>) -> Verdict {
+    let Some(ScriptEnd::Failed(failure)) = &run.execution.script else {
+        return check(run.execution);
+    };
+    let ScriptFailure { line, expected, seen, time, .. } = failure;
+    let summary = format!("expected {expected}, found {seen}");
+    match test_commands::check(None, run) {
+        invalid @ Verdict::Invalid(_) if *line == 0 => invalid,
+        _ if *line == 0 => {
+            Verdict::refuted("timeout", summary.clone(), vec![Fact::at(*time, summary)])
+        }
+        _ => Verdict::refuted(
+            &format!("step-{line}"),
+            format!("step {line}: {summary}"),
+            vec![Fact::at(*time, summary)],
+        ),
     }
 }
 

@@ -16,6 +16,8 @@ use std::fmt;
 pub const LOGGED: &str = "log";
 /// The topic of the note that marks the beginning of an episode.
 pub const EPISODE: &str = "pattern";
+/// The topic of the notes on the steps that a scenario requests.
+pub const STEP: &str = "step";
 
 /// The topic of a sentence about the operations that work at a node before the faults.
 pub const BASELINE: &str = "baseline";

@@ -85,8 +85,11 @@ pub enum Disks {
 }
 
 impl Disks {
-    /// The lowest level that supports all faults of the plan.
+    /// The lowest level that supports all faults of the plan. A scenario may inject any.
     pub fn of(plan: &Plan) -> Disks {
+        if plan.scenario().is_some() {
+            return Disks::Failing;
+        }
         let troubles = plan.all_faults().filter_map(Fault::trouble);
         troubles.map(Disks::needed_for).max().unwrap_or(Disks::Reliable)
     }

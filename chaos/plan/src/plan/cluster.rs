@@ -77,7 +77,10 @@ impl ClusterSpec {
                 .map_or_default(|machine| machine.python_coverage.clone()),
             adds_reporters: plan.adds_reporters(),
             is_scripted: plan.has_written_steps(),
-            counts_messages: plan.script().iter().any(|step| matches!(step.act, Act::Count)),
+            counts_messages: plan
+                .script()
+                .iter()
+                .any(|step| matches!(step.act, Act::Count | Act::Scenario(_))),
         }
     }
 

@@ -142,6 +142,7 @@ impl Plan {
     pub fn submitted(&self) -> usize {
         let count = |step: &ScriptStep| match &step.act {
             Act::Submit { operations, .. } => operations.len(),
+            Act::Scenario(_) => super::script::SCENARIO_SUBMITTED,
             _ => 0,
         };
         self.script().iter().map(count).sum()

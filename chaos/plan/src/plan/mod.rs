@@ -57,7 +57,7 @@ pub use lineage::Lineage;
 pub use load::{ClientPlan, ClientPolicy, Load, ReadNodes};
 pub use logged_crashes::LoggedCrashes;
 pub use machine::{BusyLoop, Dimension, Machine};
-pub use oracle::{NO_MODEL, Oracle};
+pub use oracle::{NO_MODEL, Oracle, is_model_program};
 pub use part::{LastPart, OPEN_ENDED, Part, Parts};
 pub use point::{Io, IoPoint};
 pub use refusals::{Claim, Refusals};

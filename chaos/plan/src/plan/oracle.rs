@@ -56,3 +56,8 @@ impl Plan {
         }
     }
 }
+
+/// Whether the name of a model is the command of the user's program. No built-in model has a slash in its name.
+pub fn is_model_program(name: &str) -> bool {
+    name.contains('/')
+}

@@ -3,11 +3,12 @@
 use super::{ClientPlan, IoPoint, Plan, PlannedOperation};
 use crate::faults::{Fault, NodeSpec, kill, links, partition};
 use chaos_network::LinkParams;
-use chaos_node::{Nanos, Op};
+use chaos_node::{Nanos, Op, Value};
 use chaos_notation::string_schema;
 use chaos_property::FaultRecord;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
 
@@ -27,6 +28,11 @@ const SHORTEST_FAILOVER: Nanos = Nanos::from_millis(100);
 pub const SEND_WITHIN: Nanos = Nanos::from_secs(10);
 /// The maximum number of clients for `send` steps, and so of their concurrent operations.
 const MOST_SENDERS: usize = 100;
+
+/// The number of operations with `wait: false` that a scenario can have in progress without delaying its next `send`.
+const SCENARIO_SENDERS: usize = 3;
+/// The most operations that a scenario may submit.
+pub const SCENARIO_SUBMITTED: usize = 1000;
 
 /// How long a `send` step retries by default. A request to a specific node, or one that the script does not await, is not retried.
 pub fn default_within(to: &Selection, waits: bool) -> Nanos {
@@ -176,7 +182,11 @@ pub enum Act {
         to: Selection,
         within: Nanos,
         waits: bool,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        expect: Option<Expected>,
     },
+    /// Runs the target's `scenario`, which requests the further steps. It is the only step of its plan.
+    Scenario(ScenarioTerms),
     /// Begins an episode: a part of a run that tries one fault situation and heals it. Only generated scripts have
     /// this step and the next two.
     #[serde(rename = "pattern")]
@@ -200,6 +210,27 @@ pub enum Act {
         of: Selection,
         points: Vec<IoPoint>,
     },
+}
+
+/// The result that an operation must have.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Expected {
+    pub value: Value,
+}
+
+/// What the steps of a scenario are validated against, besides its plan.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ScenarioTerms {
+    /// The operations that clients can send, each with whether it is never retried.
+    pub operations: BTreeMap<String, bool>,
+    /// Whether clients generate load in the background.
+    pub has_clients: bool,
+    /// Whether nodes report their leader.
+    pub reports_leaders: bool,
+    /// The factor by which the default length of faults is multiplied.
+    pub pace: u64,
 }
 
 /// What an `await` step waits for at the selected nodes. Only operations that began during the step count.
@@ -246,8 +277,16 @@ impl Plan {
             self.script().iter().filter(is_such).count()
         };
         let homes = if self.load.policy.sticky { self.serving().into() } else { 1 };
-        let senders = MOST_SENDERS.max(homes).min((count(true).min(1) + count(false)) * homes);
+        let concurrent = match self.scenario() {
+            Some(terms) if !terms.operations.is_empty() => 1 + SCENARIO_SENDERS,
+            _ => count(true).min(1) + count(false),
+        };
+        let senders = MOST_SENDERS.max(homes).min(concurrent * homes);
         self.load.clients.extend(vec![ClientPlan { operations: Vec::new() }; senders]);
+    }
+
+    pub fn scenario(&self) -> Option<&ScenarioTerms> {
+        if let Act::Scenario(terms) = &self.script().first()?.act { Some(terms) } else { None }
     }
 
     /// All faults of the plan: those scheduled at fixed times, and those of [`Act::Inject`] steps.
@@ -313,7 +352,7 @@ impl Act {
             patient: false,
             direct: stays,
         };
-        Act::Send { operation, to, within, waits }
+        Act::Send { operation, to, within, waits, expect: None }
     }
 
     /// The operations that the step gives to the plan's clients.

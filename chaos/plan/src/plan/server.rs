@@ -109,6 +109,9 @@ pub struct ServerPlan {
     pub setup: Vec<SetupStep>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tests: Option<Suite>,
+    /// Whether the workload has a `scenario`, which needs no `client`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_scenario: bool,
     /// The memory of a deterministic run's virtual machine, in bytes. `disk` is the size of each disk, in bytes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub memory: Option<u64>,
@@ -234,6 +237,7 @@ impl ServerPlan {
             && self.version.is_none()
             && self.template_directory().is_none()
             && self.host_commands().next().is_none()
+            && !self.has_scenario
     }
 
     /// The commands of the test suite and of `setup` that run on the host, and not in a container.

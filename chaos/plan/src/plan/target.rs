@@ -1,9 +1,10 @@
 //! The system under test of a plan, and its kind.
 
+use super::Property;
 use super::lookup::needs_handle;
 use super::server::{ClientRules, ServerPlan};
 use super::stored::TargetFile;
-use super::template::TestPlan;
+use super::template::{CommandKind, TestCommand, TestPlan};
 use crate::faults::NodeSpec;
 use crate::names::Names;
 use crate::vocabulary::Vocabulary;
@@ -21,6 +22,8 @@ pub struct TargetPlan {
     pub mutant: Option<String>,
     /// The target's own settings.
     pub options: Options,
+    /// The shell command of the workload's `scenario`.
+    pub scenario: Option<String>,
 }
 
 /// The programs that run the nodes.
@@ -65,9 +68,19 @@ impl TargetPlan {
         self.server().is_some_and(|server| server.roles.len() > 1)
     }
 
-    /// Whether the target has the key `test` or `tests`, so that all of its plans run the same test commands.
+    /// Whether the workload has the key `test`, `tests` or `scenario`, so that all of its plans run the same test commands.
     pub fn has_test_command(&self) -> bool {
-        self.server().is_some_and(|it| it.test.is_some() || it.tests.is_some())
+        self.scenario.is_some()
+            || self.server().is_some_and(|it| it.test.is_some() || it.tests.is_some())
+    }
+
+    pub fn scenario_command(&self) -> Option<TestCommand> {
+        Some(TestCommand::shell("scenario", CommandKind::Scenario, None, self.scenario.as_ref()?))
+    }
+
+    /// Whether the violations of this property are named after failed tests.
+    pub fn names_tests(&self, property: Property) -> bool {
+        property == Property::TESTS || (property == Property::SCRIPT && self.scenario.is_some())
     }
 
     /// The name of the target option that stores the workload's key `test_results`.
@@ -110,7 +123,7 @@ impl TargetPlan {
 
     /// Whether the target runs the user's own programs, and not a system that chaos knows by name.
     pub fn has_user_files(&self) -> bool {
-        self.kind() != TargetKind::Known
+        self.kind() != TargetKind::Known || self.scenario.is_some()
     }
 
     /// Whether a run needs no file of the host.

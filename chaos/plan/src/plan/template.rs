@@ -128,6 +128,8 @@ pub enum CommandKind {
     Suite,
     /// A step of the workload's `setup`. This kind never occurs in a template.
     Setup,
+    /// The workload's `scenario`. This kind never occurs in a template.
+    Scenario,
 }
 
 impl TestCommand {
@@ -156,6 +158,11 @@ impl CommandKind {
         ("eventually_", CommandKind::Eventually),
         ("finally_", CommandKind::Finally),
     ];
+
+    /// Whether such a command runs the project's tests beside a cluster.
+    pub fn is_suite(self) -> bool {
+        matches!(self, CommandKind::Suite | CommandKind::Scenario)
+    }
 
     pub fn of_file(name: &str) -> Option<CommandKind> {
         let mut prefixes = CommandKind::PREFIXES.into_iter();

@@ -296,6 +296,9 @@ impl<'a> Driver<'a> {
         if is_recording {
             self.recorder.completed(self.now, index as u64, op, served.as_ref().unwrap_or(done));
         }
+        if let Some(script) = &mut self.script {
+            script.returned(index, &op.f, served.as_ref().unwrap_or(done));
+        }
         if let Some(script) = &mut self.script
             && done.kind == EventType::Ok
         {

@@ -53,6 +53,11 @@ impl Driver<'_> {
         }
     }
 
+    /// The script, for a backend that passes on the requests of a scenario.
+    pub fn script(&mut self) -> Option<&mut Script> {
+        self.script.as_mut()
+    }
+
     pub(super) fn has_assigned_operations(&self) -> bool {
         self.script.as_ref().is_some_and(Script::assigns_operations)
     }

@@ -39,16 +39,21 @@ impl Understanding {
             (Returns::Text | Returns::Message, _) => {
                 (!matches!(result, Value::Bool(_)), "a text or null")
             }
-            (Returns::Sum | Returns::Holder, _) => {
+            (Returns::Sum | Returns::Holder | Returns::Offset, _) => {
                 (matches!(result, Value::Int(_) | Value::Nil), "a number")
             }
             (Returns::Token, _) => (
                 matches!(result, Value::Int(_) | Value::Nil | Value::Bool(false)),
                 "a number or false",
             ),
-            (Returns::Texts | Returns::Numbers | Returns::Balances | Returns::Leader, _) => {
-                (matches!(result, Value::List(_) | Value::Nil), "a list")
-            }
+            (
+                Returns::Texts
+                | Returns::Records
+                | Returns::Numbers
+                | Returns::Balances
+                | Returns::Leader,
+                _,
+            ) => (matches!(result, Value::List(_) | Value::Nil), "a list"),
             _ => return None,
         };
         (!fits).then_some(name)

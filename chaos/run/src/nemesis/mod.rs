@@ -20,7 +20,7 @@ mod link_tests;
 mod script;
 mod tour;
 
-pub use script::{Ending, MoreSteps, Response, Script, Wish};
+pub use script::{Ending, Found, MoreSteps, Response, Script, StepResult, Wish};
 
 use chaos_node::{Nanos, NodeId, Observation, Rng};
 use chaos_plan::faults::{Done, Fault, Limits, Order, Strike, Struck, View};

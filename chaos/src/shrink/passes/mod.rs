@@ -59,6 +59,9 @@ pub(super) fn run(shrinker: &mut Shrinker<'_>, keeps_steps: bool) -> bool {
     if shrinker.is_exact() && shrinker.plan.target.is_test() {
         shrinker.may_stop_early = false;
         shrinker.with_half(|shrinker| shrinker.pass("tests", selection::only_failing_test));
+    } else if shrinker.plan.scenario().is_some() {
+        // The program decides the steps, so only the load in the background can shrink.
+        shrinker.with_half(|shrinker| shrinker.pass("operations", operations::remove));
     } else {
         shrinker.with_half(script::derive);
         shrinker.pass("values", operations::unpad);

@@ -6,7 +6,7 @@ use chaos_notation::{LinksFile, Spanned};
 use chaos_plan::faults::FaultFile;
 use chaos_plan::plan::script::NodeRef;
 use schemars::JsonSchema;
-use serde::Deserialize;
+use serde::{Deserialize, Deserializer};
 
 /// Steps as written in the file.
 pub type Steps = Vec<Spanned<StepFile>>;
@@ -15,65 +15,65 @@ pub type Steps = Vec<Spanned<StepFile>>;
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum StepFile {
-    /// Injects one fault. Without `lasts`, it stays until a step ends it or the script is over.
-    Inject(Box<InjectFile>),
-    /// The script continues, but skips to the next `inject` as soon as a node reaches `point`. Only for exact runs.
-    Watch(WatchFile),
-    /// `end: old` ends the fault that was injected with `as: old`.
-    End(#[schemars(with = "String")] Spanned<String>),
     /// Sends one operation, and waits for it. Within this step, chaos also sends the `release` after an `acquire`, and
     /// the `ack` after a `dequeue`.
     Send(Box<SendFile>),
-    /// Waits until the condition in `for` holds.
-    Await(AwaitFile),
-    /// Expects a leader that can reach a majority, now or before the timeout.
-    AwaitLeader(AwaitLeaderFile),
-    /// Expects that no node becomes leader during this time.
-    NoLeader(Time),
-    /// Expects that no node enters a newer term during this time.
-    SameTerm(Time),
-    /// Expects that `nodes` stop leading before the timeout.
-    StepsDown(StepsDownFile),
+    /// Injects one fault. Without `lasts`, it stays until a step ends it or the script is over.
+    Inject(Box<InjectFile>),
+    /// `end: old` ends the fault that was injected with `as: old`.
+    End(#[schemars(with = "String")] Spanned<String>),
     /// Isolates each of `nodes` from every other node.
     Cut(NamedNodesFile),
-    /// Partitions the cluster into `nodes` and the rest.
-    Split(NamedNodesFile),
-    /// Undoes each `cut` of `nodes`.
-    Reconnect(NodesFile),
-    /// Ends all faults, but restarts no killed node.
-    Heal,
     /// Kills these nodes. Rust protocols lose what they had not fsynced.
     Kill(NamedNodesFile),
     /// Restarts those of `nodes` that are down, with their data.
     Start(NodesFile),
-    /// Restarts one random node if fewer than a majority are up.
-    KeepMajority,
+    /// Ends all faults, but restarts no killed node.
+    Heal,
+    /// Waits until the condition in `for` holds.
+    Await(AwaitFile),
+    /// Expects a leader that can reach a majority, now or before the timeout.
+    AwaitLeader(AwaitLeaderFile),
+    /// Waits.
+    Wait(Time),
+    /// Partitions the cluster into `nodes` and the rest.
+    Split(NamedNodesFile),
+    /// Undoes each `cut` of `nodes`.
+    Reconnect(NodesFile),
     /// Degrades all links between nodes.
     Links(LinksFile),
+    /// Restarts one random node if fewer than a majority are up.
+    KeepMajority,
+    /// The script continues, but skips to the next `inject` as soon as a node reaches `point`. Only for exact runs.
+    Watch(WatchFile),
+    /// Waits for a random time.
+    WaitBetween(BetweenFile),
+    /// Repeats steps.
+    Repeat(RepeatFile),
+    /// Runs `steps` with the probability `chance`.
+    Maybe(MaybeFile),
     /// Submits concurrent writes of new values, each from its own client.
     Submit(SubmitFile),
     /// Expects that all writes of the last `submit` are acknowledged within this time.
     Committed(Time),
+    /// Expects that `nodes` stop leading before the timeout.
+    StepsDown(StepsDownFile),
+    /// Expects that no node becomes leader during this time.
+    NoLeader(Time),
+    /// Expects that no node enters a newer term during this time.
+    SameTerm(Time),
     /// Expects that no new entry is committed during this time.
     NoCommit(Time),
     /// Expects that every running node that is connected to a majority applies all committed entries within this time.
     Agree(Time),
-    /// Waits.
-    Wait(Time),
-    /// Waits for a random time.
-    WaitBetween(BetweenFile),
+    /// Expects that no running node has more than `most` log entries.
+    Log(MostFile),
     /// Starts the counters of the steps `messages` and `bytes`.
     Count,
     /// Expects that nodes have exchanged no more than `most` messages since `count`. Only for Rust protocols.
     Messages(MostFile),
     /// Expects that nodes have exchanged no more than `most` bytes since `count`. Only for Rust protocols.
     Bytes(MostFile),
-    /// Expects that no running node has more than `most` log entries.
-    Log(MostFile),
-    /// Repeats steps.
-    Repeat(RepeatFile),
-    /// Runs `steps` with the probability `chance`.
-    Maybe(MaybeFile),
 }
 
 /// A fault to inject.
@@ -136,6 +136,15 @@ pub struct SendFile {
     pub(super) within: Option<Time>,
     /// With false, the operation is sent once, and the next step begins immediately.
     pub(super) wait: Option<bool>,
+    /// The result with which the operation must succeed, as in a history: `"7"`, or `null` for a missing key.
+    #[serde(default, deserialize_with = "present")]
+    #[schemars(with = "Option<serde_json::Value>")]
+    pub(super) expect: Option<Value>,
+}
+
+/// Tells the value `null` from a missing key.
+fn present<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Value>, D::Error> {
+    Value::deserialize(deserializer).map(Some)
 }
 
 /// A reaction to wait for.

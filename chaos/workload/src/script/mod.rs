@@ -6,18 +6,20 @@
 
 mod file;
 mod reader;
+mod scenario;
 mod send;
 mod writer;
 
 pub(super) use file::Steps;
 pub(super) use reader::read;
+pub use scenario::StepReader;
 pub(super) use send::{ClientApi, Numbers, add_keys};
 pub use writer::steps_of;
 
 use super::Workload;
-use chaos_node::{Nanos, Op, Rng, Value, Values};
+use chaos_node::{Nanos, Op, Operation, Rng, Value, Values};
 use chaos_plan::faults::Source;
-use chaos_plan::plan::script::{Act, NodeRef, ScriptStep, Selection};
+use chaos_plan::plan::script::{Act, Expected, NodeRef, ScenarioTerms, ScriptStep, Selection};
 
 /// A step of a workload's script, or a group of steps, before the seed has made its random choices.
 #[derive(Clone, Debug)]
@@ -37,6 +39,13 @@ pub enum Part {
         to: Selection,
         within: Nanos,
         waits: bool,
+        expect: Option<Value>,
+    },
+    /// A program requests the steps. `terms` still lacks the `operations`.
+    Scenario {
+        line: u64,
+        operations: Vec<&'static Operation>,
+        terms: ScenarioTerms,
     },
     /// Waits for a random time.
     Wait {
@@ -70,7 +79,7 @@ pub(super) fn sources(parts: &[Part]) -> Vec<&Source> {
         match part {
             Part::Inject { source, .. } => all.push(source),
             Part::Repeat { parts, .. } | Part::Maybe { parts, .. } => all.extend(sources(parts)),
-            Part::Step(_) | Part::Send { .. } | Part::Wait { .. } | Part::Submit { .. } => {}
+            _ => {}
         }
     }
     all
@@ -89,14 +98,14 @@ pub(super) fn waits(parts: &[Part]) -> Nanos {
         Part::Wait { most, .. } => most.0,
         Part::Repeat { times, parts } => waits(parts).0.saturating_mul((*times).into()),
         Part::Maybe { parts, .. } => waits(parts).0,
-        Part::Inject { .. } | Part::Send { .. } | Part::Submit { .. } => 0,
+        Part::Inject { .. } | Part::Send { .. } | Part::Submit { .. } | Part::Scenario { .. } => 0,
     };
     Nanos(parts.iter().map(time).fold(0, u64::saturating_add))
 }
 
 pub(super) fn has_faults(parts: &[Part]) -> bool {
     parts.iter().any(|part| match part {
-        Part::Inject { .. } => true,
+        Part::Inject { .. } | Part::Scenario { .. } => true,
         Part::Step(step) => step.act.fault_kind().is_some(),
         Part::Repeat { parts, .. } | Part::Maybe { parts, .. } => has_faults(parts),
         Part::Send { .. } | Part::Wait { .. } | Part::Submit { .. } => false,
@@ -107,28 +116,34 @@ pub(super) fn has_faults(parts: &[Part]) -> bool {
 pub(super) fn unroll(workload: &Workload, rng: &mut Rng) -> Vec<ScriptStep> {
     let values = Values::new(workload.nodes, workload.keys)
         .above(Numbers::of(&workload.script).highest_stated);
-    let keys = values.keys().collect();
-    let mut unrolled = Unrolled { workload, keys, values, steps: Vec::new(), written: 0 };
-    unrolled.all(&workload.script, rng);
+    let mut unrolled = Unrolled::new(values, workload.target.server().is_some());
+    unrolled.all(&workload.script, &|operation| workload.sends_once(operation), rng);
     unrolled.steps
 }
 
-struct Unrolled<'a> {
-    workload: &'a Workload,
+/// Returns whether an operation is never retried.
+type SendsOnce<'a> = &'a dyn Fn(&Operation) -> bool;
+
+struct Unrolled {
+    is_server: bool,
     values: Values,
     keys: Vec<Value>,
     steps: Vec<ScriptStep>,
     written: usize,
 }
 
-impl Unrolled<'_> {
-    fn all(&mut self, parts: &[Part], rng: &mut Rng) {
+impl Unrolled {
+    fn new(values: Values, is_server: bool) -> Unrolled {
+        Unrolled { is_server, keys: values.keys().collect(), values, steps: Vec::new(), written: 0 }
+    }
+
+    fn all(&mut self, parts: &[Part], sends_once: SendsOnce<'_>, rng: &mut Rng) {
         for part in parts {
-            self.one(part, rng);
+            self.one(part, sends_once, rng);
         }
     }
 
-    fn one(&mut self, part: &Part, rng: &mut Rng) {
+    fn one(&mut self, part: &Part, sends_once: SendsOnce<'_>, rng: &mut Rng) {
         match part {
             Part::Step(step) => self.steps.push(step.clone()),
             Part::Inject { line, source, seed, on, name } => {
@@ -141,13 +156,20 @@ impl Unrolled<'_> {
                 };
                 self.steps.push(ScriptStep::new(*line, act));
             }
-            Part::Send { line, request, to, within, waits } => {
+            Part::Send { line, request, to, within, waits, expect: value_expected } => {
                 let send::Request { operation, key, value } = request.clone();
                 let value = value.unwrap_or_else(|| (operation.argument)(&mut self.values, rng));
                 let op = Op { f: operation.f.to_owned(), key, value };
-                let act =
-                    Act::send(op, self.workload.sends_once(operation), to.clone(), *within, *waits);
+                let mut act = Act::send(op, sends_once(operation), to.clone(), *within, *waits);
+                if let Act::Send { expect, .. } = &mut act {
+                    *expect = value_expected.clone().map(|value| Expected { value });
+                }
                 self.steps.push(ScriptStep::new(*line, act));
+            }
+            Part::Scenario { line, operations, terms } => {
+                let operations = operations.iter().map(|own| (own.f.to_owned(), sends_once(own)));
+                let terms = ScenarioTerms { operations: operations.collect(), ..terms.clone() };
+                self.steps.push(ScriptStep::new(*line, Act::Scenario(terms)));
             }
             Part::Wait { line, least, most } => {
                 let time = rng.time(*least..=*most);
@@ -158,10 +180,12 @@ impl Unrolled<'_> {
                 let act = Act::Submit { to: to.clone(), operations };
                 self.steps.push(ScriptStep::new(*line, act));
             }
-            Part::Repeat { times, parts } => (0..*times).for_each(|_| self.all(parts, rng)),
+            Part::Repeat { times, parts } => {
+                (0..*times).for_each(|_| self.all(parts, sends_once, rng));
+            }
             Part::Maybe { chance, parts } => {
                 if rng.chance(*chance) {
-                    self.all(parts, rng);
+                    self.all(parts, sends_once, rng);
                 }
             }
         }
@@ -174,10 +198,10 @@ impl Unrolled<'_> {
         // A width in `format!` has only 16 bits.
         let padded =
             |text: String, width: usize| "0".repeat(width.saturating_sub(text.len())) + &text;
-        let value = Value::Text(match self.workload.target.server() {
+        let value = Value::Text(match self.is_server {
             // A client's default rules parse only numbers. No other write uses a number as high as 90000000.
-            Some(_) => format!("9{}", padded(self.written.to_string(), width.max(8) - 1)),
-            None => padded(format!("s{}", self.written), width),
+            true => format!("9{}", padded(self.written.to_string(), width.max(8) - 1)),
+            false => padded(format!("s{}", self.written), width),
         });
         Op { f: f.to_owned(), key, value }
     }

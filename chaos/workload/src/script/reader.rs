@@ -25,18 +25,20 @@ struct Size {
 }
 
 impl Size {
-    fn of(parts: &[Part]) -> Size {
-        parts.iter().fold(Size::default(), |sum, part| {
+    fn plus(self, parts: &[Part]) -> Size {
+        parts.iter().fold(self, |sum, part| {
             let (times, one) = match part {
-                Part::Step(_) | Part::Send { .. } | Part::Inject { .. } | Part::Wait { .. } => {
-                    (1, Size { steps: 1, ..Size::default() })
-                }
+                Part::Step(_)
+                | Part::Send { .. }
+                | Part::Inject { .. }
+                | Part::Wait { .. }
+                | Part::Scenario { .. } => (1, Size { steps: 1, ..Size::default() }),
                 Part::Submit { count, bytes, .. } => {
                     let operations = usize::from(*count);
                     (1, Size { steps: 1, operations, bytes: operations * *bytes as usize })
                 }
-                Part::Maybe { parts, .. } => (1, Size::of(parts)),
-                Part::Repeat { times, parts } => (usize::from(*times), Size::of(parts)),
+                Part::Maybe { parts, .. } => (1, Size::default().plus(parts)),
+                Part::Repeat { times, parts } => (usize::from(*times), Size::default().plus(parts)),
             };
             let add = |sum: usize, one: usize| sum.saturating_add(one.saturating_mul(times));
             Size {
@@ -48,15 +50,36 @@ impl Size {
     }
 }
 
+/// What the earlier steps of a script have left for the next.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Earlier {
+    /// The names that steps gave.
+    names: BTreeSet<String>,
+    /// The names from `names` that also identify a fault, and so may appear in an `end` step.
+    fault_names: BTreeSet<String>,
+    size: Size,
+}
+
 /// Validates the file's `steps`, and converts them to the parts of a script.
 pub fn read(
     faults: faults::Reader<'_>,
     written: Option<Spanned<Steps>>,
-    api: ClientApi,
+    api: &ClientApi,
 ) -> Result<Vec<Part>, Diagnostic> {
     let Some(written) = written else { return Ok(Vec::new()) };
+    Ok(read_after(Earlier::default(), faults, written, api, MOST_SUBMITTED)?.0)
+}
+
+/// Validates the next steps of a script.
+pub(super) fn read_after(
+    earlier: Earlier,
+    faults: faults::Reader<'_>,
+    written: Spanned<Steps>,
+    api: &ClientApi,
+    most_submitted: usize,
+) -> Result<(Vec<Part>, Earlier), Diagnostic> {
     let (place, document) = (written.place, faults.document);
-    let (names, fault_names) = (BTreeSet::new(), BTreeSet::new());
+    let Earlier { names, fault_names, size } = earlier;
     let mut reader = Reader {
         document,
         faults,
@@ -70,17 +93,22 @@ pub fn read(
     if let Some(error) = reader.unused_watch {
         return Err(error);
     }
-    let Size { steps, operations, bytes } = Size::of(&parts);
+    let size @ Size { steps, operations, bytes } = size.plus(&parts);
     let message = match () {
         () if steps == 0 => "`steps` is empty: add a step, or remove the key".to_owned(),
         () if steps > MOST_STEPS => format!("expected at most {MOST_STEPS} steps, found {steps}"),
-        () if operations > MOST_SUBMITTED => {
-            format!("expected at most {MOST_SUBMITTED} submitted operations, found {operations}")
+        () if operations > most_submitted => {
+            format!("expected at most {most_submitted} submitted operations, found {operations}")
         }
         () if bytes > MOST_BYTES => {
             format!("expected at most {MOST_BYTES} submitted bytes, found {bytes}")
         }
-        () => return Ok(parts),
+        () => {
+            return Ok((
+                parts,
+                Earlier { names: reader.names, fault_names: reader.fault_names, size },
+            ));
+        }
     };
     Err(document.mistake(place, message))
 }
@@ -88,11 +116,9 @@ pub fn read(
 struct Reader<'a> {
     document: Document<'a>,
     faults: faults::Reader<'a>,
-    api: ClientApi,
+    api: &'a ClientApi,
     is_repeated: bool,
-    /// The names that earlier steps gave.
     names: BTreeSet<String>,
-    /// The names from `names` that also identify a fault, and so may appear in an `end` step.
     fault_names: BTreeSet<String>,
     /// The error to report if no `inject` follows the last `watch`. The next `inject` clears it.
     unused_watch: Option<Diagnostic>,
@@ -190,10 +216,13 @@ impl Reader<'_> {
             _ if !waits && raw.within.is_some() => {
                 return error("with `wait: false` an operation is not repeated: remove `within`");
             }
+            _ if !waits && raw.expect.is_some() => {
+                return error("with `wait: false` the step has no result: remove `expect`");
+            }
             _ => {}
         }
         let within = raw.within.map_or(default_within(&to, waits), |time| time.0);
-        Ok(Part::Send { line, request, to, within, waits })
+        Ok(Part::Send { line, request, to, within, waits, expect: raw.expect.clone() })
     }
 
     fn watch(&mut self, raw: WatchFile) -> Result<Act, Diagnostic> {

@@ -7,6 +7,7 @@ use chaos_node::{Operation, Rng, Value, Values};
 use chaos_notation::{Diagnostic, Document, Spanned};
 use chaos_plan::plan::Faults;
 use chaos_plan::plan::Plan;
+use chaos_plan::plan::script::MOST_STEPS;
 
 /// How many arguments are generated to validate a step's `value`: enough to see each form that an argument can have.
 const SAMPLES: usize = 64;
@@ -71,6 +72,9 @@ impl ClientApi {
             _ if operation.keyless => Err(format!("`{}` has no key: remove it", operation.f)),
             (Some(number), most) if number <= most => Ok(key.into()),
             (_, 1) => Err(format!("expected the only key, k1, found `{key}`")),
+            (Some(_), most) => {
+                Err(format!("expected a key from k1 to k{most}, found `{key}`: raise `keys`"))
+            }
             (_, most) => Err(format!("expected a key from k1 to k{most}, found `{key}`")),
         }
     }
@@ -157,6 +161,12 @@ pub struct Numbers {
 }
 
 impl Numbers {
+    /// The steps of a scenario are not known in advance, so it gets a fixed range.
+    pub(super) const OF_SCENARIO: Numbers = Numbers {
+        highest_stated: 100_000,
+        most_generated: MOST_STEPS as u64 * VALUES_PER_OPERATION,
+    };
+
     pub fn of(parts: &[Part]) -> Numbers {
         let mut all = Numbers::default();
         for part in parts {
@@ -164,6 +174,7 @@ impl Numbers {
                 Part::Send { request, .. } => (1, Numbers::of_value(request.value.as_ref())),
                 Part::Repeat { times, parts } => (u64::from(*times), Numbers::of(parts)),
                 Part::Maybe { parts, .. } => (1, Numbers::of(parts)),
+                Part::Scenario { .. } => (1, Numbers::OF_SCENARIO),
                 _ => continue,
             };
             all.highest_stated = all.highest_stated.max(own.highest_stated);

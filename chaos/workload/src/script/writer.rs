@@ -100,7 +100,7 @@ impl Writer<'_> {
                 keys.push(format!("within: {within}, optional: true"));
                 "await"
             }
-            Act::Send { operation, to, within, waits } => {
+            Act::Send { operation, to, within, waits, .. } => {
                 keys.extend(operation_keys(&operation.op));
                 keys.extend(to.nodes.first().map(|node| format!("to: {}", self.node(node))));
                 keys.extend(self.list("not", &to.not));

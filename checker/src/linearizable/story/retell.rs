@@ -66,7 +66,10 @@ impl Violation {
 }
 
 /// Explains the violation of the object with this key.
-pub(crate) fn retell<M: Rules>(
+///
+/// # Errors
+/// [`NotInModel`] if the model does not have one of the operations.
+pub fn retell<M: Rules>(
     model: &M,
     history: &History,
     key: Option<&Value>,

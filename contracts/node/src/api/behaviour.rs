@@ -175,6 +175,10 @@ pub enum Returns {
     Texts,
     /// A list of numbers.
     Numbers,
+    /// The position of a record, or nothing.
+    Offset,
+    /// A list of texts, each of which may come in a pair with its offset.
+    Records,
     /// Pairs of an account and its balance.
     Balances,
     /// A node and its epoch.

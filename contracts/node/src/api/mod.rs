@@ -34,6 +34,7 @@ apis! {
     counters,
     kafka,
     submit,
+    records,
 }
 
 pub use self::log::LOG;

@@ -6,11 +6,15 @@
 //! replica it reads. And every record that it finds was appended before to that name, or to another
 //! name that the file may have had. A renamed file keeps its number. Duplicates, records of failed
 //! appends and gaps between records are allowed: that is what "at least once" means.
+//!
+//! With the client API `records`, files have no numbers, and places are optional: `append` returns an offset or
+//! nothing, and `read` a list of texts or of pairs `[offset, text]`.
 
-use super::{Renames, answer, record};
+use super::{Renames, answer};
 use chaos_checker::Value;
 use chaos_property::{Definition, Operation, Timeline, Verdict};
-use std::collections::{BTreeMap, BTreeSet};
+use std::borrow::Cow;
+use std::collections::BTreeMap;
 
 pub(super) static PROPERTY: Definition = Definition {
     name: "record-append",
@@ -23,33 +27,57 @@ pub(super) static PROPERTY: Definition = Definition {
 };
 
 /// When each text was first appended to each name.
-type Appended<'a> = BTreeMap<(Option<&'a Value>, &'a Value), u64>;
+type Appended<'a> = BTreeMap<(Option<&'a Value>, Cow<'a, Value>), u64>;
+
+/// A file by its number, or else by its name.
+#[derive(PartialEq)]
+enum File<'a> {
+    Numbered(i64),
+    Named(Option<&'a Value>),
+}
 
 fn check(timeline: &Timeline<'_>) -> Verdict {
     let of = |f: &'static str| timeline.operations.iter().filter(move |done| done.call.f == f);
     let renames = Renames::of(&timeline.operations);
     let mut appended = Appended::new();
     for append in of("append") {
-        let name = (append.call.key.as_ref(), &append.call.value);
+        let name = (append.call.key.as_ref(), as_text(&append.call.value));
         appended.entry(name).or_insert(append.call.time.0);
     }
+    let acknowledged =
+        Vec::from_iter(of("append").filter_map(|append| Some((append, placed(append)?))));
     let mut decided = false;
     for read in of("read") {
-        let Some((file, [Value::List(records)])) = answer(read) else { continue };
+        let Some((file, records)) = found(read) else { continue };
         decided = true;
-        let invented = |record: &&Value| !was_appended(&appended, &renames, read, record);
-        if let Some(record) = records.iter().find(invented) {
-            let key = read.key();
-            let summary = format!("a read of {key} found {record}, which was never appended to it");
-            return Verdict::contradicted("record-never-appended", summary, &[read]);
+        let mut places = BTreeMap::<_, Vec<_>>::new();
+        for record in records {
+            let (text, place) =
+                record.as_list().and_then(<[Value]>::split_last).unwrap_or((record, &[]));
+            if !was_appended(&appended, &renames, read, text) {
+                let key = read.key();
+                let summary =
+                    format!("a read of {key} found {record}, which was never appended to it");
+                return Verdict::contradicted("record-never-appended", summary, &[read]);
+            }
+            places.entry(as_text(text)).or_default().push(place);
         }
-        let records: BTreeSet<&[Value]> = records.iter().filter_map(Value::as_list).collect();
-        let missing = |append: &&Operation<'_>| {
-            let is_due = append.is_before(read) && answer(append).is_some_and(|(of, _)| of == file);
-            is_due && !records.contains(record(append).as_slice())
-        };
-        if let Some(append) = of("append").find(missing) {
-            return lost(append, read);
+        for (append, (own, place)) in &acknowledged {
+            if *own != file || !append.is_before(read) {
+                continue;
+            }
+            let is_there = |other: &&[Value]| {
+                other.iter().map(as_text).eq(place.iter().map(as_text))
+                    || other.is_empty()
+                    || place.is_empty()
+            };
+            match places.get(&as_text(&append.call.value)) {
+                Some(all) if all.iter().any(is_there) => {}
+                Some(_) if matches!(file, File::Named(_)) => {
+                    return lost(append, read, " at its offset");
+                }
+                _ => return lost(append, read, ""),
+            }
         }
     }
     match decided {
@@ -58,27 +86,50 @@ fn check(timeline: &Timeline<'_>) -> Verdict {
     }
 }
 
-/// Whether an append of the record was called before the read returned.
-fn was_appended(
-    appended: &Appended<'_>,
-    renames: &Renames<'_>,
-    read: &Operation<'_>,
-    record: &Value,
+/// The file of an acknowledged append, and the place of its record, which is empty if it is unknown.
+fn placed<'a>(append: &Operation<'a>) -> Option<(File<'a>, &'a [Value])> {
+    let named = File::Named(append.call.key.as_ref());
+    match &append.ok()?.value {
+        Value::Nil => Some((named, &[])),
+        offset @ Value::Int(_) => Some((named, std::slice::from_ref(offset))),
+        _ => answer(append).map(|(file, place)| (File::Numbered(file), place)),
+    }
+}
+
+/// The file of a successful read, and its records.
+fn found<'a>(read: &Operation<'a>) -> Option<(File<'a>, &'a [Value])> {
+    match (answer(read), &read.ok()?.value) {
+        (Some((file, [Value::List(records)])), _) => Some((File::Numbered(file), records)),
+        (_, Value::List(records)) => Some((File::Named(read.call.key.as_ref()), records)),
+        (_, Value::Nil) => Some((File::Named(read.call.key.as_ref()), &[])),
+        _ => None,
+    }
+}
+
+/// A client program may return the record "7" as a number, and the offset 7 as a text.
+fn as_text(record: &Value) -> Cow<'_, Value> {
+    record.as_int().map_or(Cow::Borrowed(record), |number| Cow::Owned(number.to_string().into()))
+}
+
+/// Whether an append of the text was called before the read returned.
+fn was_appended<'a>(
+    appended: &Appended<'a>,
+    renames: &Renames<'a>,
+    read: &Operation<'a>,
+    text: &'a Value,
 ) -> bool {
-    let (Some(ok), Some(text)) = (read.ok(), record.as_list().and_then(<[Value]>::last)) else {
-        return false;
-    };
+    let Some(ok) = read.ok() else { return false };
     let name = read.call.key.as_ref();
-    let to = |name| appended.get(&(name, text)).is_some_and(|called| *called <= ok.time.0);
+    let to = |name| appended.get(&(name, as_text(text))).is_some_and(|called| *called <= ok.time.0);
     to(name) || renames.names(name, ok.index).into_iter().any(to)
 }
 
-fn lost(append: &Operation<'_>, read: &Operation<'_>) -> Verdict {
+fn lost(append: &Operation<'_>, read: &Operation<'_>, place: &str) -> Verdict {
     let (text, key) = (&append.call.value, append.key());
     let node = read.ok().and_then(|ok| ok.node.clone()).unwrap_or_default();
     let summary = format!(
         "the append of {text} to {key} was acknowledged, but a later read from {node} does not \
-         find the record"
+         find the record{place}"
     );
     Verdict::contradicted("acknowledged-record-missing", summary, &[append, read])
 }
@@ -186,6 +237,27 @@ mod tests {
             );
         }));
         assert!(violation.summary.ends_with("which was never appended to it"));
+    }
+
+    #[test]
+    fn a_program_may_leave_out_the_offsets() {
+        let judged = |offset: Value, found: Value| {
+            judged(|clients| {
+                clients
+                    .did(0, (1, 2), ("append", "x", "1".into()), Ok(offset))
+                    .did(0, (3, 4), ("append", "y", "2".into()), Ok(Value::Nil))
+                    .did(1, (5, 6), ("read", "x", Value::Nil), Ok(found));
+            })
+        };
+        let at = |offset: i64| Value::list([Value::list([offset.into(), "1".into()])]);
+        is_valid(&judged(Value::Nil, Value::list(["1".into(), 1.into()])));
+        is_valid(&judged(8.into(), Value::list(["1".into()])));
+        is_valid(&judged(8.into(), at(8)));
+        for found in [at(9), Value::list([]), Value::Nil] {
+            assert_eq!(invalid(judged(8.into(), found)).flaw, "acknowledged-record-missing");
+        }
+        let foreign = Value::list(["1".into(), "2".into()]);
+        assert_eq!(invalid(judged(Value::Nil, foreign)).flaw, "record-never-appended");
     }
 
     #[test]

@@ -23,9 +23,10 @@ use reporters::{NamedReports, Reporters, path_on_host};
 use running::Running;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4};
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
+use tokio::net::TcpListener;
 
 #[derive(Default)]
 pub(super) struct Commands {
@@ -38,6 +39,7 @@ pub(super) struct Commands {
     localhost: Option<Localhost>,
     /// The results of the project's test suite before the faults.
     baseline: Option<SuiteBaseline>,
+    scenario_limit: Nanos,
     count: u64,
     /// The test that began last under `chaos test`, and whether the progress display has been given its name.
     latest_test: Option<String>,
@@ -100,7 +102,10 @@ impl Commands {
         let directory = site.place(node).data.with_extension("reporters");
         let reporters =
             Reporters::add(&mut process, directory.clone(), &site.arena).map_err(failed)?;
-        if !is_contained && (site.spec.target.is_test() || command.kind == CommandKind::Suite) {
+        if command.kind == CommandKind::Scenario {
+            reporters::add_python_module(&directory).map_err(failed)?;
+        }
+        if !is_contained && (site.spec.target.is_test() || command.kind.is_suite()) {
             run_as_caller(&mut process, &site, [&site.place(node).drive, &directory])
                 .map_err(failed)?;
         }
@@ -120,13 +125,9 @@ impl Commands {
         if is_contained {
             nodes[node].adopt(&process);
         }
-        let timeout = match (command.kind, &self.baseline) {
-            (CommandKind::Setup, _) => launcher.software().habits().boot_timeout,
-            (CommandKind::Suite, Some(baseline)) => baseline.limit(),
-            _ => site.spec.sessions.timeouts.operation,
-        };
-        if site.spec.target.is_test() {
-            // The periodic poll becomes rare under `chaos test`, so the timeout needs a timer of its own.
+        let timeout = self.timeout(command.kind, context);
+        if site.spec.target.is_test() || command.kind == CommandKind::Scenario {
+            // The periodic poll becomes rare while nothing else happens, so the timeout needs a timer of its own.
             context.after(timeout + Nanos::from_millis(1), Timer::Commands);
         }
         let mut running = Running::new(
@@ -142,6 +143,33 @@ impl Commands {
         }
         self.running.insert(id, running);
         Ok(())
+    }
+
+    fn timeout(&self, kind: CommandKind, context: &Context) -> Nanos {
+        match (kind, &self.baseline) {
+            (CommandKind::Setup, _) => context.launcher.software().habits().boot_timeout,
+            (CommandKind::Suite, Some(baseline)) => baseline.limit(),
+            (CommandKind::Scenario, _) => self.scenario_limit,
+            _ => context.site.spec.sessions.timeouts.operation,
+        }
+    }
+
+    /// Creates the network of a scenario that may run for the time `limit`, and returns a listener in it.
+    pub(super) fn prepare_scenario(
+        &mut self,
+        site: &Site,
+        nodes: &Nodes,
+        limit: Nanos,
+    ) -> io::Result<TcpListener> {
+        let mut routes = published(site);
+        for (place, node) in site.places.iter().zip(nodes.iter()) {
+            for port in node.listeners().iter().map(SocketAddr::port).chain([place.port(0)]) {
+                let address = SocketAddrV4::new(place.ip(), port);
+                routes.insert(address, address.into());
+            }
+        }
+        self.scenario_limit = limit;
+        self.localhost.insert(Localhost::new(&site.arena, routes)?).listen(&site.arena)
     }
 
     fn spawn_on_localhost(
@@ -191,6 +219,7 @@ impl Commands {
             let (node, client) = (running.command.node.unwrap_or(NodeId(1)), running.client);
             let has_lost_container = running.start.is_some_and(|start| !nodes[node].runs(start));
             let is_noted = !matches!(running.command.kind, CommandKind::Suite | CommandKind::Setup);
+            let is_scenario = running.command.kind == CommandKind::Scenario;
             let finished =
                 running.end(status, has_lost_container, &context.site.spec.logged_crashes);
             context.read_assertions();
@@ -200,11 +229,14 @@ impl Commands {
             let code = status.code().filter(|_| has_finished);
             if let Some(client) = client {
                 context.events.announce(News::Exited { client, code });
+            } else if is_scenario {
+                context.events.announce(News::ScenarioEnded);
             }
             self.has_unfinished |= !has_finished;
             let tests = finished.tests.iter().cloned().map(Note::Test);
-            // Warn that only the exit code was checked, unless an Antithesis SDK shows that the command tests.
-            let is_unreported = finished.is_unreported && !context.assertions.has_sdk();
+            // Warn that only the exit code was checked, unless an Antithesis SDK or a scenario's faults show that the command tests.
+            let is_unreported =
+                finished.is_unreported && !is_scenario && !context.assertions.has_sdk();
             let warning = is_unreported.then_some(Note::Diagnostic(Diagnostic::ExitCodeOnly));
             let notes = tests.chain([Note::Command(finished.end.clone())]);
             for note in notes.chain(warning).filter(|_| is_noted) {
@@ -277,9 +309,9 @@ fn add_variables(
     let env = antithesis::environment(&output, Writer::Command).into_iter().chain(env.clone());
     // Our pytest plugin is a file of the host, so pytest in a container must print the outcome of each test instead.
     let names_tests = if is_contained { ("PYTEST_ADDOPTS", "-rfEps") } else { (REPORTERS, "1") };
-    process.env.extend(
-        (command.kind == CommandKind::Suite).then(|| (names_tests.0.into(), names_tests.1.into())),
-    );
+    process
+        .env
+        .extend(command.kind.is_suite().then(|| (names_tests.0.into(), names_tests.1.into())));
     process.env.extend(env.map(|(name, value)| (name.into(), value.into())));
 }
 
@@ -309,11 +341,11 @@ fn named_reports(
 /// Whether a command must reach the nodes through `localhost`. Other commands use the nodes' own addresses.
 fn needs_localhost(site: &Site, command: &TestCommand) -> bool {
     let is_compose = site.spec.target.server().is_some_and(|it| it.compose.is_some());
-    command.kind == CommandKind::Suite || (command.kind == CommandKind::Setup && is_compose)
+    command.kind.is_suite() || (command.kind == CommandKind::Setup && is_compose)
 }
 
 /// Maps ports on `localhost` to nodes: the ports that a Compose project publishes, or else the port of each role.
-fn published(site: &Site) -> BTreeMap<u16, SocketAddr> {
+fn published(site: &Site) -> BTreeMap<SocketAddrV4, SocketAddr> {
     let server = site.spec.target.server();
     let compose = server.and_then(|it| it.compose.as_ref());
     let own = site.places.iter().take(if compose.is_some() { 1 } else { usize::MAX });
@@ -322,5 +354,5 @@ fn published(site: &Site) -> BTreeMap<u16, SocketAddr> {
         let node = server.and_then(|it| it.node_named(&port.service));
         ports.extend(node.map(|node| (port.host, (site.place(node).ip(), port.port).into())));
     }
-    ports
+    ports.into_iter().map(|(port, to)| (SocketAddrV4::new(Ipv4Addr::LOCALHOST, port), to)).collect()
 }

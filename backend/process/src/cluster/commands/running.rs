@@ -78,7 +78,7 @@ impl Running {
         (began, timeout): (Nanos, Nanos),
         is_test: bool,
     ) -> Running {
-        let names_tests = is_test || command.kind == CommandKind::Suite;
+        let names_tests = is_test || command.kind.is_suite();
         let scanner =
             names_tests.then(|| TestScanner::default().for_script(&command.argv.join(" ")));
         Running {
@@ -106,7 +106,7 @@ impl Running {
 
     /// The prefix of the command's lines in the log of its node. It is empty under `chaos test`.
     pub(super) fn prefix(&self) -> String {
-        let is_alone = self.scanner.is_some() && self.command.kind != CommandKind::Suite;
+        let is_alone = self.scanner.is_some() && !self.command.kind.is_suite();
         if is_alone { String::new() } else { self.command.log_prefix() }
     }
 
@@ -309,7 +309,7 @@ impl Running {
         let reported = message.or_else(|| Some(Report::all(&output).last()?.headline()));
         let last = || self.tail.iter().rfind(|line| !line.is_empty()).cloned();
         // Prefer a line with `error:` to the last line, which is often a usage message or a summary.
-        let is_sought = matches!(self.command.kind, CommandKind::Suite | CommandKind::Setup);
+        let is_sought = self.command.kind.is_suite() || self.command.kind == CommandKind::Setup;
         let error = || {
             self.tail.iter().rfind(|it| is_sought && it.to_lowercase().contains("error:")).cloned()
         };

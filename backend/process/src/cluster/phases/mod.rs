@@ -17,6 +17,7 @@ mod main_driver;
 pub(super) mod probe;
 pub(super) mod run;
 mod sampler;
+mod scenario;
 mod suite;
 mod suspects;
 mod template;

@@ -221,7 +221,7 @@ impl<'a> Prober<'a> {
     /// Whether writes add elements to a list, instead of changing one value.
     fn has_elements(&self, read: &PlannedOperation) -> bool {
         let profile = self.transport.launcher.software().habits().profile;
-        Api::of(&profile).returns(&read.op.f) == Some(Returns::Texts)
+        matches!(Api::of(&profile).returns(&read.op.f), Some(Returns::Texts | Returns::Records))
     }
 
     fn next_write(&self, probe: Probe, read: &PlannedOperation) -> PlannedOperation {

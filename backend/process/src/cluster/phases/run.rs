@@ -3,6 +3,7 @@
 use super::checkpoints::{self, Change, Host};
 use super::probe::{Prober, Served};
 use super::sampler::Sampler;
+use super::scenario::Control;
 use super::suspects;
 use super::transport::Transport;
 use super::{ending, main_driver, suite};
@@ -30,6 +31,8 @@ struct Run<'a, 'p> {
     driver: &'a mut Driver<'p>,
     checkpoints: Option<Checkpoints<'a>>,
     plan: &'p Plan,
+    /// The server through which a scenario requests its steps.
+    control: Option<Control>,
     /// The connections of each client, by its number. `None` before their first use, and during a request or restart.
     transports: Vec<Option<Box<Transport>>>,
     /// The requests and restarts of clients that are in progress. Each task returns the client's number, its transport, and
@@ -118,6 +121,7 @@ pub async fn run<'p>(
         driver,
         checkpoints,
         plan,
+        control: None,
         transports,
         tasks: Tasks::default(),
         has_ended: false,
@@ -212,6 +216,8 @@ impl Run<'_, '_> {
             .map_err(|error| format!("cannot watch I/O points: {error}"))?;
         let ready = self.cluster.now();
         self.driver.start(ready);
+        let profile = self.cluster.context.launcher.software().habits().profile;
+        self.control = Control::start(self.cluster, self.plan, &profile)?;
         while self.checkpoint(ready)? && self.work().await? == Pause::Checkpoint {}
         if self.hangs > 0 {
             self.cluster.record(NodeId(1), Note::ClientHung(self.hangs));
@@ -239,6 +245,9 @@ impl Run<'_, '_> {
         loop {
             self.pass_news()?;
             self.poll_driver()?;
+            if let Some((control, script)) = self.control.as_mut().zip(self.driver.script()) {
+                control.exchange(self.cluster, script);
+            }
             self.export_history()?;
             self.cluster.share_overtime(self.driver);
             let now = self.cluster.now();
@@ -273,6 +282,11 @@ impl Run<'_, '_> {
                     }
                     self.transports[client] = Some(transport);
                     self.pass(attempt.map_or(Event::Alarm(Alarm::Client(client)), |attempt| Event::Attempt { client, attempt }))?;
+                }
+                Some(request) = async { self.control.as_mut()?.next().await } => {
+                    if let Some((control, script)) = self.control.as_mut().zip(self.driver.script()) {
+                        control.receive(request, self.cluster, script);
+                    }
                 }
                 stepped = self.cluster.step() => stepped?,
             }
@@ -380,6 +394,13 @@ impl Run<'_, '_> {
                 News::Alarm(alarm) => self.pass(Event::Alarm(alarm))?,
                 News::Driven if !main_driver::are_done(self.cluster) => {}
                 News::Driven => self.pass(Event::LoadEnded)?,
+                News::ScenarioEnded => {
+                    if let Some((finished, script)) =
+                        self.cluster.commands.take_last().zip(self.driver.script())
+                    {
+                        script.exited(&finished.end.result, self.cluster.now());
+                    }
+                }
                 News::Held { fault } => self.pass(Event::Held { fault })?,
                 News::Quiet { until } => self.pass(Event::Quiet { until })?,
                 News::Slept { client } => {

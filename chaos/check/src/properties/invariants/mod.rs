@@ -1,7 +1,7 @@
 //! The user's own rules. They are part of the plan.
 
 #[allow(clippy::disallowed_methods, reason = "an edge: it runs a program of the user's")]
-mod program;
+pub(crate) mod program;
 
 use chaos_checker::Event;
 use chaos_client::Completion;

@@ -2,12 +2,15 @@
 
 use chaos_checker::Event;
 use chaos_logs::crash_reports::Report;
+use chaos_node::NodeId;
 use chaos_property::Run;
+use chaos_text::known_secrets::KnownSecrets;
+use chaos_text::secrets::hidden;
 use chaos_text::text::shortened;
 use std::collections::BTreeSet;
-use std::fs::File;
+use std::fs::{self, File};
 use std::io::{self, BufWriter, Read, Seek, Write};
-
+use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
@@ -94,33 +97,61 @@ fn execute(
     }
     let mut input = input.into_inner()?;
     input.rewind()?;
-    let (out, errors) = (tempfile::tempfile()?, tempfile::tempfile()?);
+    let (mut out, mut errors) = (tempfile::tempfile()?, tempfile::tempfile()?);
     let mut shell = Command::new("sh");
     shell.args(["-c", command]).stdin(input).stdout(out.try_clone()?).stderr(errors.try_clone()?);
     shell.env("CHAOS_HEALED", run.execution.phases.healed.unwrap_or_default().0.to_string());
+    let folder = tempfile::tempdir()?;
+    let (faults, logs) = write_faults_and_logs(folder.path(), run)?;
+    shell.env("CHAOS_FAULTS", faults).env("CHAOS_LOGS", logs);
     #[cfg(unix)]
     std::os::unix::process::CommandExt::process_group(&mut shell, 0);
     let (mut child, began) = (shell.spawn()?, Instant::now());
     loop {
         if let Some(status) = child.try_wait()? {
-            return Ok(Some((status, [text(out)?, text(errors)?])));
+            return Ok(Some((status, [text(&mut out)?, text(&mut errors)?])));
         } else if began.elapsed() > TIMEOUT || (run.budget.expired)() {
-            return kill(child).map(|()| None);
+            return kill(&mut child).map(|()| None);
         }
         sleep(POLL);
     }
 }
 
+/// Writes `faults.jsonl` and `nodes/n1/stderr.log` as a saved run has them. Returns the paths of the former and of `nodes`.
+fn write_faults_and_logs(folder: &Path, run: &Run<'_>) -> io::Result<(PathBuf, PathBuf)> {
+    let (faults, logs, mut lines) = (folder.join("faults.jsonl"), folder.join("nodes"), Vec::new());
+    for fault in &run.execution.faults {
+        serde_json::to_writer(&mut lines, fault)?;
+        lines.push(b'\n');
+    }
+    fs::write(&faults, lines)?;
+    for (number, node) in (1..).zip(&run.execution.nodes) {
+        let own = logs.join(NodeId(number).to_string());
+        fs::create_dir_all(&own)?;
+        fs::write(own.join("stderr.log"), &node.stderr)?;
+    }
+    Ok((faults, logs))
+}
+
 /// Kills the shell and what it started. `std` cannot signal a process group.
-fn kill(mut child: Child) -> io::Result<()> {
+pub(crate) fn kill(child: &mut Child) -> io::Result<()> {
     let _ = Command::new("sh").args(["-c", &format!("kill -s KILL -- -{}", child.id())]).output();
     child.kill()?;
     child.wait().map(drop)
 }
 
-fn text(mut file: File) -> io::Result<String> {
+/// What a program has printed, without the secrets in the environment that it has inherited.
+pub(crate) fn text(file: &mut File) -> io::Result<String> {
     let mut bytes = Vec::new();
     file.rewind()?;
     file.take(MOST_OUTPUT).read_to_end(&mut bytes)?;
-    Ok(String::from_utf8_lossy_owned(bytes))
+    Ok(without_secrets(&String::from_utf8_lossy(&bytes)))
+}
+
+pub(crate) fn without_secrets(text: &str) -> String {
+    let mut known = KnownSecrets::default();
+    for (name, value) in std::env::vars_os().filter(|_| !text.is_empty()) {
+        known.add_named(&name.to_string_lossy(), &value.to_string_lossy());
+    }
+    hidden(text, &known.into_texts())
 }

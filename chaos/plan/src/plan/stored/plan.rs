@@ -279,6 +279,7 @@ impl BaselineFile {
 impl TryFrom<PlanFile> for Plan {
     type Error = String;
 
+    #[allow(clippy::too_many_lines, reason = "it has one line for each field")]
     fn try_from(file: PlanFile) -> Result<Plan, String> {
         if file.version != PLAN_VERSION {
             return Err(format!(

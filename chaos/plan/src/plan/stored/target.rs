@@ -17,16 +17,18 @@ pub(crate) struct TargetFile {
     mutant: Option<String>,
     #[serde(default)]
     options: Options,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    scenario: Option<String>,
 }
 
 impl From<TargetPlan> for TargetFile {
-    fn from(TargetPlan { name, system, mutant, options }: TargetPlan) -> TargetFile {
+    fn from(TargetPlan { name, system, mutant, options, scenario }: TargetPlan) -> TargetFile {
         let (server, program) = match system {
             System::Known => (None, None),
             System::Program(words) => (None, Some(words)),
             System::Server(server) => (Some(server), None),
         };
-        TargetFile { name, server, program, mutant, options }
+        TargetFile { name, server, program, mutant, options, scenario }
     }
 }
 
@@ -40,6 +42,7 @@ impl TryFrom<TargetFile> for TargetPlan {
             (None, Some(words)) => System::Program(words),
             (None, None) => System::Known,
         };
-        Ok(TargetPlan { name: file.name, system, mutant: file.mutant, options: file.options })
+        let TargetFile { name, mutant, options, scenario, .. } = file;
+        Ok(TargetPlan { name, system, mutant, options, scenario })
     }
 }

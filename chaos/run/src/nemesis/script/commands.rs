@@ -52,7 +52,12 @@ impl Script {
         {
             let (expected, seen) = (format!("{label} to exit with 0"), format!("that {how}"));
             let failure = ScriptFailure { step, line, expected, seen, entered: time, time: now };
-            self.end = Some(ScriptEnd::Failed(failure));
+            match &mut self.scenario {
+                Some(scenario) if self.end.is_none() => {
+                    _ = scenario.failed_command.get_or_insert(failure)
+                }
+                _ => self.end = Some(ScriptEnd::Failed(failure)),
+            }
         }
     }
 }

@@ -1,11 +1,14 @@
 //! Evaluates the steps of a script that expect or await something, and describes their failures.
 
 use super::{Progress, Script, Start};
+use chaos_checker::EventType;
+use chaos_client::Completion;
 use chaos_network::Sent;
-use chaos_node::{Nanos, NodeId};
+use chaos_node::{Nanos, NodeId, Value};
 use chaos_plan::faults::names;
-use chaos_plan::plan::script::{Act, Condition};
+use chaos_plan::plan::script::{Act, Condition, Expected};
 use chaos_plan::quantities::count;
+use chaos_text::text::shortened;
 
 impl Script {
     pub(super) fn judge(&self, act: &Act, start: &Start, now: Nanos) -> Progress {
@@ -59,6 +62,12 @@ impl Script {
             }
             Act::Send { waits: true, .. } if !self.load.is_over() => Progress::Waiting(self.limit),
             Act::Send { .. } if !self.load.has_started_all() => Progress::Waiting(self.limit),
+            Act::Send { expect: Some(expected), .. } if !self.has_result(&expected.value) => {
+                Progress::Failed
+            }
+            Act::Scenario(_) if !self.awaits_orders => {
+                Progress::Unseen("a scenario needs real processes")
+            }
             Act::Send { to, within: Nanos(1..), .. }
                 if to.nodes.is_empty() && self.load.has_failed && self.requires_service() =>
             {
@@ -74,6 +83,12 @@ impl Script {
             }
             _ => Progress::Done,
         }
+    }
+
+    /// Whether the last operation has succeeded with this result. The number 7 equals the text "7".
+    fn has_result(&self, expected: &Value) -> bool {
+        let result = self.load.result.as_ref();
+        result.is_some_and(|done| done.kind == EventType::Ok && is_same(&done.value, expected))
     }
 
     fn holds(&self, condition: Condition, start: &Start) -> bool {
@@ -140,6 +155,15 @@ impl Script {
                 let (expected, seen) = self.explain_condition(*condition, start);
                 (format!("{expected} within {within}"), seen)
             }
+            Act::Send { operation, expect: Some(Expected { value }), .. } => {
+                let seen = match &self.load.result {
+                    Some(Completion { error: Some(error), .. }) => format!("an error: {error}"),
+                    result => result.as_ref().map_or_default(|done| {
+                        shortened(&done.value.to_string(), 200).into_owned()
+                    }),
+                };
+                (format!("`{}` to return {value}", operation.op.f), seen)
+            }
             Act::NoLeader { during } => (format!("no new leader for {during}"), cluster.describe()),
             Act::SameTerm { during } => {
                 let expected = format!("no term above {} for {during}", start.term);
@@ -186,5 +210,16 @@ impl Script {
     fn since_count(&self, of: impl Fn(&Sent) -> u64) -> Option<u64> {
         let (now, then) = self.sent.as_ref().zip(self.counted.as_ref())?;
         Some(of(now).saturating_sub(of(then)))
+    }
+}
+
+fn is_same(found: &Value, expected: &Value) -> bool {
+    match (found, expected) {
+        (Value::List(found), Value::List(expected)) => {
+            found.len() == expected.len()
+                && found.iter().zip(expected).all(|(one, other)| is_same(one, other))
+        }
+        (Value::Nil | Value::List(_), _) | (_, Value::Nil | Value::List(_)) => found == expected,
+        _ => found.plain() == expected.plain(),
     }
 }

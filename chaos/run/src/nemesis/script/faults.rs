@@ -43,6 +43,7 @@ impl Script {
                 let orders = self.inject(act, nodes, now, nemesis);
                 self.hold(act, first, nemesis);
                 self.expect_commands(first, nemesis);
+                self.note_faults(act, first, nemesis);
                 orders
             }
         }

@@ -3,6 +3,7 @@
 //! No operation has a fixed time, so a slow or absent system builds up no backlog.
 
 use super::Wish;
+use chaos_client::Completion;
 use chaos_node::{Nanos, NodeId};
 use chaos_plan::plan::{Plan, PlannedOperation};
 use std::collections::{BTreeMap, VecDeque};
@@ -44,6 +45,8 @@ pub(super) struct Load {
     allows_patience: bool,
     /// Whether the operation that ended last has failed.
     pub(super) has_failed: bool,
+    /// The result of the operation that ended last, without its follow-ups.
+    pub(super) result: Option<Completion>,
     /// The nodes to which the queued operations are never sent, even as retries.
     avoid: Vec<NodeId>,
     began: Nanos,
@@ -79,6 +82,7 @@ impl Load {
         }
         self.queue = operations.iter().cloned().collect();
         self.pending.clear();
+        self.result = None;
         self.avoid.clear();
         (self.nodes, self.retry, self.began, self.started) = (nodes, retry, now, now);
         self.repeat_until = Nanos::ZERO;
@@ -117,6 +121,12 @@ impl Load {
     pub(super) fn succeeded(&mut self, response: Response) {
         if response.has_written {
             self.last_writer = response.node;
+        }
+    }
+
+    pub(super) fn completed(&mut self, client: usize, f: &str, done: &Completion) {
+        if self.pending.get(&client).is_some_and(|operation| operation.op.f == f) {
+            self.result = Some(done.clone());
         }
     }
 

@@ -14,10 +14,13 @@ mod expectations;
 mod faults;
 mod load;
 mod points;
+mod scenario;
 
 pub use load::{Ending, Response};
+pub use scenario::{Found, StepResult};
 
 use super::Nemesis;
+use chaos_client::Completion;
 use chaos_network::Sent;
 use chaos_node::{Nanos, NodeId, Observation, Op, Rng};
 use chaos_plan::facts::notes::EPISODE;
@@ -30,6 +33,7 @@ use commands::Commands;
 use faults::Held;
 use load::Load;
 use points::Points;
+use scenario::Scenario;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::rc::Rc;
@@ -103,6 +107,7 @@ pub struct Script {
     awaits_orders: bool,
     load: Load,
     points: Points,
+    scenario: Option<Scenario>,
 }
 
 /// The state of the cluster when a step began, and what its nodes have done since.
@@ -145,7 +150,8 @@ impl Script {
             is_open: plan.has_generated_steps(),
             place: 0,
             start: None,
-            limit: plan.schedule.duration,
+            limit: plan.schedule.duration
+                + plan.scenario().map_or(Nanos::ZERO, |_| scenario::GRACE),
             duration: plan.schedule.duration,
             next: Nanos::ZERO,
             end: None,
@@ -160,13 +166,17 @@ impl Script {
             origin: Nanos::ZERO,
             is_generated: plan.has_generated_steps(),
             is_derived_loop: plan.rounds().is_some(),
-            has_sends: plan.script().iter().any(|step| matches!(step.act, Act::Send { .. })),
+            has_sends: plan
+                .script()
+                .iter()
+                .any(|step| matches!(step.act, Act::Send { .. } | Act::Scenario(_))),
             awaits_orders: false,
             load: Load::new(plan),
             held: BTreeMap::new(),
             commands: Commands::default(),
             is_healing: false,
             points: Points::default(),
+            scenario: plan.scenario().map(|_| Scenario::default()),
         })
     }
 
@@ -213,7 +223,7 @@ impl Script {
     pub fn is_between_steps(&self, now: Nanos) -> bool {
         let waits =
             |start: &Start| matches!(self.judge(&start.act, start, now), Progress::Waiting(_));
-        now >= self.limit || !self.start.as_ref().is_some_and(waits)
+        now >= self.limit || !(self.awaits_request() || self.start.as_ref().is_some_and(waits))
     }
 
     /// Reports a crashed node. Nothing restarts it, so a generated script ends instead of waiting for it in vain.
@@ -252,6 +262,13 @@ impl Script {
         {
             start.operations += 1;
             start.writes += u32::from(response.has_written);
+        }
+    }
+
+    /// Reports the result of a client's operation `f`.
+    pub fn returned(&mut self, client: usize, f: &str, done: &Completion) {
+        if !self.is_generated {
+            self.load.completed(client, f, done);
         }
     }
 
@@ -298,7 +315,11 @@ impl Script {
                 self.is_open = self.place < self.steps.len();
             }
             let Some(step) = self.steps.get(self.place) else {
-                self.end = Some(self.conclude());
+                if self.scenario.is_some() {
+                    self.await_request(now);
+                } else {
+                    self.end = Some(self.conclude());
+                }
                 break;
             };
             if self.awaits_orders
@@ -322,6 +343,13 @@ impl Script {
             self.is_healing = nemesis.is_waiting();
             match self.judge(&act, &start, now) {
                 Progress::Done => self.leave(&act),
+                Progress::Failed if self.scenario.is_some() => {
+                    let (expected, seen) = self.explain(&act, &start);
+                    self.refuse(format!("expected {expected}, found {seen}"), start.time..now);
+                }
+                Progress::Unseen(why) if self.scenario.is_some() && self.place > 0 => {
+                    self.refuse(why.to_owned(), start.time..now);
+                }
                 Progress::Waiting(until) if now < self.limit => {
                     let due = self.load.dispatch(now, &mut wishes);
                     let poll = self.poll(&act, &mut start, now, &mut wishes);
@@ -464,6 +492,7 @@ impl Script {
         if let Act::AwaitLeader { name: Some(name), .. } = act {
             self.names.insert(name.clone(), self.cluster.leader().into_iter().collect());
         }
+        self.note_result(act);
     }
 
     /// The node that reports being leader, or else the node that acknowledged the last write.

@@ -46,7 +46,8 @@ class Reporter:
             message = text[:1000].encode(errors="replace").decode()
         # A test marked `xfail` that fails has run, so it counts as passed although pytest says skipped.
         is_expected = report.skipped and report.when == "call" and hasattr(report, "wasxfail")
-        outcome = "passed" if is_expected else report.outcome
+        # A scenario's test that is marked so must not verify its own fix.
+        outcome = "passed" if is_expected and "CHAOS_CONTROL" not in os.environ else report.outcome
         if hasattr(getattr(report, "context", None), "kwargs"):
             self.emit(subtest=self.subtest_name(report), outcome=outcome)
             if not report.failed:

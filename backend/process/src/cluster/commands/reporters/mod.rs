@@ -93,6 +93,15 @@ impl Reporters {
     }
 }
 
+/// Adds the module `chaos_api` to the directory of the reporters, which is on Python's path. It is a plugin of pytest too.
+pub(super) fn add_python_module(directory: &Path) -> io::Result<()> {
+    fs::write(directory.join("chaos_api.py"), chaos_plan::PYTHON_MODULE)?;
+    fs::write(
+        directory.join(PACKAGE).join("entry_points.txt"),
+        format!("{ENTRY_POINTS}chaos_api = chaos_api\n"),
+    )
+}
+
 fn variable(command: &NodeCommand, name: &str) -> Option<OsString> {
     command.env.iter().rfind(|it| it.0 == name).map(|it| it.1.clone()).filter(|it| !it.is_empty())
 }

@@ -230,7 +230,8 @@ fn start_due_services(cluster: &mut Cluster) -> Result<bool, String> {
 async fn set_up(cluster: &mut Cluster) -> Result<Nanos, String> {
     let (site, began) = (cluster.context.site.clone(), cluster.now());
     let server = site.spec.target.server();
-    let Some(server) = server.filter(|server| !server.setup.is_empty() || server.tests.is_some())
+    let Some(server) = server
+        .filter(|server| !server.setup.is_empty() || server.tests.is_some() || server.has_scenario)
     else {
         return Ok(Nanos::ZERO);
     };
