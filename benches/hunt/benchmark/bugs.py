@@ -15,7 +15,8 @@ SOFTWARE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "c
 # Independent test sets, which run only if --bugs names them.
 ASIDE = ROOT / "benches/hunt/reported/aside.toml"
 LATER = ROOT / "benches/hunt/reported/later.toml"
-REPORTED = [ROOT / "benches/hunt/known.toml", *sorted(set(ROOT.glob("benches/hunt/reported/*.toml")) - {ASIDE, LATER})]
+THIRD = ROOT / "benches/hunt/reported/third.toml"
+REPORTED = [ROOT / "benches/hunt/known.toml", *sorted(set(ROOT.glob("benches/hunt/reported/*.toml")) - {ASIDE, LATER, THIRD})]
 
 
 class NotTried(Exception):

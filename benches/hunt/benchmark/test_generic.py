@@ -7,7 +7,7 @@ import unittest
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from benches.hunt.benchmark.bugs import ASIDE, LATER, REPORTED, ROOT, load
+from benches.hunt.benchmark.bugs import ASIDE, LATER, REPORTED, ROOT, THIRD, load
 from benches.hunt.benchmark.control import mismatch
 from benches.hunt.benchmark.generic import generic_workload
 from benches.hunt.benchmark.saved import Run, has_served, read_lines
@@ -172,6 +172,14 @@ class Generic(unittest.TestCase):
         self.assertTrue(set(later).isdisjoint(self.selected() | set(load(ASIDE))))
         self.assertTrue(all(bug.held_out and bug.fixed for bug in later.values()))
         self.assertEqual((len(later), sum("\nfaults:" in generic_workload(bug) for bug in later.values())), (10, 4))
+
+    def test_the_third_test_set_runs_only_on_request(self) -> None:
+        # No assertion names a bug, because a failure must not disclose the set.
+        third = load(THIRD)
+        self.assertEqual(len(third), 10)
+        self.assertTrue(self.selected("--bugs", THIRD) == set(third))
+        self.assertTrue(set(third).isdisjoint(self.selected() | set(load(ASIDE)) | set(load(LATER))))
+        self.assertTrue(all(bug.held_out and bug.fixed and "target:" in generic_workload(bug) for bug in third.values()))
 
     def test_results_are_reused_until_the_control_changes(self):
         save(self.home / "run")
