@@ -1,7 +1,8 @@
 //! How long a cluster took to recover from each fault.
 //!
 //! The time counts from the end of a fault to the next operation that succeeds. After the last fault, it counts until
-//! everything that the run waits for works again. chaos only samples, so each time is an upper bound.
+//! everything that the run waits for works again. chaos only samples, so each time is an upper bound. If chaos asked
+//! only long after the fault, and then found everything working, the time is unknown.
 
 use crate::check::PropertyExt;
 use chaos_checker::{Event, EventType, Value};
@@ -51,15 +52,22 @@ fn recovery(plan: &Plan, fault: &FaultRecord, time: Nanos) -> Recovery {
     }
 }
 
+fn events_since(execution: &Execution, time: Nanos) -> &[Event] {
+    &execution.history[execution.history.partition_point(|it| it.time.0 < time.0)..]
+}
+
 fn successes_since(execution: &Execution, time: Nanos) -> impl DoubleEndedIterator<Item = &Event> {
-    let later = &execution.history[execution.history.partition_point(|it| it.time.0 < time.0)..];
-    later.iter().filter(|event| event.kind == EventType::Ok)
+    events_since(execution, time).iter().filter(|event| event.kind == EventType::Ok)
 }
 
 /// The time of the first successful operation after `since`. A test command succeeds if its value, the exit code, is 0.
 fn next_success(plan: &Plan, execution: &Execution, since: Nanos) -> Option<Nanos> {
     let has_passed = |event: &&Event| plan.load.template.is_none() || event.value == Value::Int(0);
-    successes_since(execution, since).find(has_passed).map(|event| Nanos(event.time.0))
+    let served = Nanos(successes_since(execution, since).find(has_passed)?.time.0);
+    let first = events_since(execution, since).first()?;
+    let asked = Nanos(first.time.0);
+    let was_idle = first.kind == EventType::Invoke && asked > since + PROMPT;
+    (!was_idle || served > asked + PROMPT).then_some(served)
 }
 
 fn fully_recovered(plan: &Plan, execution: &Recorded, since: Nanos) -> Option<Nanos> {
@@ -81,7 +89,8 @@ fn fully_recovered(plan: &Plan, execution: &Recorded, since: Nanos) -> Option<Na
         }
         let Samples { stage, began, settled, .. } = samples;
         let prompt = if stage == Stage::Services { PROMPT_SERVICES } else { PROMPT };
-        if settled > began + prompt || (served.is_none() && stage != Stage::Reads) {
+        let is_first_sign = served.is_none() && stage != Stage::Reads && began <= since + PROMPT;
+        if settled > began + prompt || is_first_sign {
             served = served.max(Some(settled));
         }
     }
@@ -119,12 +128,12 @@ pub fn overtime_to_show(
 
 #[cfg(test)]
 mod tests {
-    use super::{Nanos, recoveries};
+    use super::{EventType, Nanos, recoveries};
     use chaos_plan::facts::Recorded;
     use serde_json::{from_value, json};
 
     /// Each fault has its start and its end, and all times are seconds.
-    fn times(faults: &[(&str, u64, u64)], successes: &[u64]) -> Vec<(String, u64)> {
+    fn recorded(faults: &[(&str, u64, u64)], successes: &[u64]) -> Recorded {
         let at = Nanos::from_secs;
         let mut execution = Recorded::default();
         for &(kind, from, to) in faults {
@@ -137,14 +146,30 @@ mod tests {
         }
         (execution.phases.healed, execution.phases.recovered) =
             (Some(at(20)), successes.last().copied().map(at));
-        let all = recoveries(&crate::testing::plan(), &execution);
-        all.into_iter().map(|it| (it.fault, it.time.0 / at(1).0)).collect()
+        execution
+    }
+
+    fn times(faults: &[(&str, u64, u64)], successes: &[u64]) -> Vec<(String, u64)> {
+        let all = recoveries(&crate::testing::plan(), &recorded(faults, successes));
+        all.into_iter().map(|it| (it.fault, it.time.0 / Nanos::from_secs(1).0)).collect()
     }
 
     #[test]
     fn a_time_belongs_to_the_fault_that_ended_last() {
         let faults = [("kill", 1, 5), ("pause", 2, 3), ("links", 8, 9), ("partition", 10, 12)];
         assert_eq!(times(&faults, &[4, 7, 13, 20]), [("kill".into(), 2), ("partition".into(), 1)]);
+    }
+
+    #[test]
+    fn a_pause_of_the_clients_is_no_time_to_recover() {
+        let times = |asked: u64, served: u64| {
+            let (mut execution, at) =
+                (recorded(&[("kill", 1, 5)], &[asked, served]), Nanos::from_secs);
+            execution.history[0].kind = EventType::Invoke;
+            let all = recoveries(&crate::testing::plan(), &execution);
+            Vec::from_iter(all.iter().map(|it| it.time.0 / at(1).0))
+        };
+        assert_eq!([times(5, 5), times(15, 15), times(15, 18)], [vec![0], vec![], vec![13]]);
     }
 
     #[test]
