@@ -54,7 +54,7 @@ impl Script {
             let failure = ScriptFailure { step, line, expected, seen, entered: time, time: now };
             match &mut self.scenario {
                 Some(scenario) if self.end.is_none() => {
-                    _ = scenario.failed_command.get_or_insert(failure)
+                    scenario.failed_command.get_or_insert(failure);
                 }
                 _ => self.end = Some(ScriptEnd::Failed(failure)),
             }
