@@ -188,9 +188,10 @@ def model(initial: Callable[[], Any], step: Callable[[Any, Operation], tuple[boo
 if "pytest" in sys.modules:
     import pytest
 
-    @pytest.fixture
-    def cluster() -> Iterator[Cluster]:
+    def _cluster() -> Iterator[Cluster]:
         """All tests share the cluster and its data. The faults of a test end with it."""
         own = Cluster()
         yield own
         own.heal()
+
+    cluster = pytest.fixture(_cluster, name="cluster")
