@@ -66,3 +66,14 @@ fn an_accepted_finding_also_covers_a_restart_before_the_first_write() {
     let ended = campaign("quota always-full", "", &keys, "-v").code(0);
     assert!(!ended.words().contains("such as kill before the first write"), "{ended}");
 }
+
+#[test(slow, needs(Kernel, Python))]
+fn a_lease_that_blocks_the_first_write_is_awaited() {
+    // With a declared refusal, the baseline of half of the runs has no writes.
+    let steps = "steps:
+  - inject: { fault: { kill: { lasts: 100ms } }, nodes: [n1] }
+  - wait: 1s
+  - repeat: { times: 6, steps: [send: { op: put }] }";
+    campaign("lease", "422", steps, "").code(0);
+    says(&campaign("lease keeps-lease", "422", steps, "").code(1), "✗ recovery 1 of 1 run");
+}

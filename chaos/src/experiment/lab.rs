@@ -71,7 +71,7 @@ pub enum Purpose {
     WholeWait,
     /// A boot with another seed, because a node exited during the first boot.
     AnotherBoot,
-    /// A repetition that must match what works after a fault-free boot, because the run's own boot had a fault.
+    /// A repetition that must match what works without faults, because a fault disturbed the run's own baseline or that had no writes.
     CleanBaseline,
     /// A control for a run that failed after chaos advanced the wall clock: either without that jump, or without the faults.
     SameDate,

@@ -4,7 +4,7 @@
 //! first execution is kept as a trial.
 
 use super::lab::{Lab, Purpose};
-use super::vary::{self, on_behalf_of};
+use super::vary::{self, labelled, on_behalf_of};
 use crate::check::control::without_faults;
 use crate::check::{Property, PropertyExt, Status, Trait, Verdict, Violation, check};
 use crate::diagnostic::Diagnostic;
@@ -16,8 +16,9 @@ use crate::faults::date_jump::DateJump;
 use crate::finding::Case;
 use crate::plan::{ClientPlan, Moment, Plan, PlannedFault};
 use crate::world::WorldKind;
-use chaos_checker::Budget;
+use chaos_checker::{Budget, Event, EventType};
 use chaos_node::{Nanos, NodeId};
+use std::collections::BTreeSet;
 
 /// The number of further boots in which a node must also exit, before the exit is attributed to an error in the workload.
 const BOOTS: usize = 8;
@@ -174,7 +175,7 @@ pub(super) async fn after_empty_start(lab: &Lab, run: Case) -> Case {
         return run;
     }
     let mut plan = run.plan.clone();
-    plan.baseline.operations = load.write.iter().chain([&load.read]).cloned().collect();
+    plan.baseline.operations = writes(&plan).into_iter().chain([load.read.clone()]).collect();
     plan.baseline.concurrency = None;
     let mut control =
         on_behalf_of(&run.plan, "control", only_boot(&plan, vec![Property::RECOVERY]));
@@ -188,6 +189,33 @@ pub(super) async fn after_empty_start(lab: &Lab, run: Case) -> Case {
     };
     plan.baseline.required = samples.before;
     lab.repeat(Purpose::CleanBaseline, &run, plan).await.unwrap_or(run)
+}
+
+/// A baseline without writes does not make a run wait until writes succeed again. If such a run is unknown and has no
+/// acknowledged write, it is repeated with writes in its baseline.
+pub(super) async fn after_read_only_baseline(lab: &Lab, run: Case) -> Case {
+    let (tried, writes) = (&run.plan.baseline.operations, writes(&run.plan));
+    let is_acknowledged = |event: &Event| event.kind == EventType::Ok && writes.contains(&event.f);
+    if run.status() != Status::Unknown
+        || run.execution.phases.healed.is_none()
+        || tried.is_empty()
+        || writes.iter().all(|write| tried.contains(write))
+        || run.execution.history.iter().any(is_acknowledged)
+    {
+        return run;
+    }
+    let mut plan = run.plan.clone();
+    plan.baseline.operations.extend(writes.into_iter().filter(|write| !tried.contains(write)));
+    lab.repeat(Purpose::CleanBaseline, &run, labelled(&run.plan, plan)).await.unwrap_or(run)
+}
+
+/// The names of the operations with which a baseline tests that the cluster accepts writes.
+fn writes(plan: &Plan) -> BTreeSet<String> {
+    if let Some(write) = &plan.load.write {
+        return BTreeSet::from([write.clone()]);
+    }
+    let all = plan.operations().map(|planned| &planned.op.f);
+    all.filter(|f| **f != plan.load.read).cloned().collect()
 }
 
 pub(super) fn only_boot(plan: &Plan, checks: Vec<Property>) -> Plan {

@@ -84,6 +84,11 @@ pub(super) fn on_behalf_of(run: &Plan, name: &str, trial: Plan) -> Plan {
     trial.with_lineage(Some(lineage))
 }
 
+/// Marks a changed plan as one that the seed of `run` does not give, so that a campaign saves it.
+pub(super) fn labelled(run: &Plan, changed: Plan) -> Plan {
+    if run.id.lineage.is_some() { changed } else { on_behalf_of(run, "repetition", changed) }
+}
+
 /// Truncates a plan: removes the operations and faults that begin at `duration` or later.
 pub(crate) fn until(plan: &Plan, duration: Nanos) -> Plan {
     // A user's script keeps its time limit: exceeding that is a failure, and the script may take longer once the bug is fixed.

@@ -16,6 +16,7 @@ if DEFECT == ["drops-old"]:
 data = {key: (value, float(written)) for key, value, written in records}
 BURST, RATE = (30, 30) if LIMIT.startswith("ban-early") else (100, 400)
 writes, tokens, seen, banned_until = len(records), float(BURST), time.monotonic(), 0.0
+leased_until = time.time() + (float("inf") if DEFECT == ["keeps-lease"] else 3600)
 
 
 def is_banned():
@@ -40,6 +41,8 @@ def serve(key, value=None):
         return (200, value) if value and is_alive else (404, "")
     if LIMIT == "quota" and (writes >= 100 or (DEFECT == ["always-full"] and HAS_RESTARTED)):
         return 422, "full"
+    if LIMIT == "lease" and HAS_RESTARTED and time.time() < leased_until:
+        return 503, "busy"
     os.write(journal, f"{key} {value} {time.time()}\n".encode())
     data[key], writes = (value, time.time()), writes + 1
     return 200, ""

@@ -40,7 +40,11 @@ pub(super) fn trials(arguments: &Arguments) -> Vec<libtest_mimic::Trial> {
 }
 
 /// The seeds whose campaigns exit with 2, each with the reason.
-const UNKNOWN: &[(u64, &str)] = &[];
+const UNKNOWN: &[(u64, &str)] = &[(
+    82,
+    "jobs expire while a run waits at the quota. That loss ends the wait, so only the lifetime gets a control, and a \
+     shorter run does not help",
+)];
 
 fn campaigns(seeds: Range<u64>) -> Check {
     let wrong = Vec::from_iter(seeds.filter_map(|seed| campaign(seed).err()));

@@ -5,13 +5,13 @@
 
 use super::amount::Amount;
 use super::quota::extra_requests;
-use super::{TRIES, labelled, repeated};
+use super::{TRIES, repeated};
 use crate::check::control::{self, Refusal};
 use crate::check::{Property, Status};
 use crate::experiment::excuses::{awaited, without_faults};
 use crate::experiment::growth::FACTOR;
 use crate::experiment::lab::{Lab, Purpose};
-use crate::experiment::vary::on_behalf_of;
+use crate::experiment::vary::{labelled, on_behalf_of};
 use crate::finding::{Case, Failure};
 use crate::limit::Limit;
 use crate::plan::{ClientPlan, Overtime, Plan};

@@ -13,7 +13,7 @@ pub(crate) use amount::Amount;
 use super::excuses::{Settled, settle};
 use super::growth::FACTOR;
 use super::lab::{Lab, Purpose};
-use super::vary::{episodes_begun, on_behalf_of};
+use super::vary::{episodes_begun, labelled};
 use crate::check::Status;
 use crate::diagnostic::Diagnostic;
 use crate::finding::Case;
@@ -25,6 +25,8 @@ use chaos_node::{APIS, Nanos, Op, Rng, Values};
 
 /// How often an amount is divided.
 const TRIES: u32 = 3;
+/// The first pause between the requests of health checks that have used up a quota.
+const CHECK_PAUSE: Nanos = Nanos::from_millis(250);
 
 /// The amount of a run that explains its failure.
 #[derive(Clone, Debug)]
@@ -113,7 +115,7 @@ impl Excess {
 }
 
 /// The plan of a run within a bound. None if nothing can be removed.
-fn with_less(Case { plan: run, execution, .. }: &Case, amount: Amount) -> Option<Plan> {
+fn with_less(case @ Case { plan: run, execution, .. }: &Case, amount: Amount) -> Option<Plan> {
     // A plan does not show how long a restart takes or how often a step polls, so the execution decides which episodes stay.
     let mut served = execution.history.iter().filter(|event| event.kind == EventType::Ok);
     let reached = match amount {
@@ -135,12 +137,14 @@ fn with_less(Case { plan: run, execution, .. }: &Case, amount: Amount) -> Option
     if matches!(amount, Amount::Operations(_)) && run.operations().count() < probes {
         (plan.baseline.streak, plan.baseline.concurrency) = (0, None);
     }
+    // While one node recovers, each round of health checks writes to the others. A deadline leaves no time for pauses.
+    if matches!(amount, Amount::Operations(most) if quota::checking_writes(case) > most)
+        && !run.has_deadline()
+    {
+        (plan.baseline.streak, plan.baseline.concurrency) = (0, None);
+        plan.baseline.pause = CHECK_PAUSE.max(baseline.pause * FACTOR);
+    }
     (plan != *run).then(|| labelled(run, plan))
-}
-
-/// Marks a changed plan as one that the seed of `run` does not give, so that a campaign saves it.
-fn labelled(run: &Plan, changed: Plan) -> Plan {
-    if run.id.lineage.is_some() { changed } else { on_behalf_of(run, "repetition", changed) }
 }
 
 /// `count` operations `f` on the first key, at the start of a plan. Empty unless `f` is its read, or a write of its API.

@@ -8,12 +8,14 @@ use crate::check::{Property, Status};
 use crate::diagnostic::Diagnostic;
 use crate::experiment::excuses::{Excuse, Explanation, awaited, without_faults};
 use crate::experiment::lab::{Lab, Purpose};
+use crate::experiment::vary::labelled;
 use crate::facts::probe::{Samples, Stage};
 use crate::faults::Fault;
 use crate::finding::Case;
 use crate::plan::{ClientPlan, Plan, PlannedOperation};
 use chaos_checker::{Event, EventType};
 use chaos_node::Nanos;
+use chaos_property::{Operation, Timeline};
 use std::collections::BTreeSet;
 
 /// The shortest time between two requests of a control.
@@ -93,7 +95,7 @@ pub(super) async fn after_declared_refusal(lab: &Lab, run: Case) -> Case {
         });
         let reason = format!("`{operation}` is refused after the faults, but not without them");
         let run = run.clone().doubting(&[Property::RECOVERY], &reason, &lab.context.accepted);
-        let plan = super::labelled(&run.plan, plan);
+        let plan = labelled(&run.plan, plan);
         return lab.repeat(Purpose::NeedsSuccess, &run, plan).await.unwrap_or(run);
     }
     run
@@ -125,11 +127,16 @@ fn events<'a>(case: &'a Case, kind: EventType, f: &'a str) -> impl Iterator<Item
     case.execution.history.iter().filter(move |event| event.kind == kind && event.f == f)
 }
 
+/// How many writes the health checks after the faults sent, up to their last successful one. The history may lack them.
+pub(super) fn checking_writes(run: &Case) -> u64 {
+    Samples::of(&run.execution, Stage::Operations).map_or(0, |(_, own)| own.writes.into())
+}
+
 /// The number of successful operations of any kind, up to the last successful `f`.
 pub(super) fn served_before_refusal(run: &Case, f: &str) -> u64 {
     let last = events(run, EventType::Ok, f).last().map_or(0, |event| event.index);
     let early = run.execution.history.iter().take_while(|event| event.index <= last);
-    early.filter(|event| event.kind == EventType::Ok).count() as u64
+    early.filter(|event| event.kind == EventType::Ok).count() as u64 + checking_writes(run)
 }
 
 /// A plan without faults, in which one client sends at least the requests of a run that was refused `f` from `since` on.
@@ -146,25 +153,32 @@ fn control_of(run: &Case, f: &str, since: Nanos) -> Option<Plan> {
     });
     let elapsed = since.saturating_sub(execution.phases.ready? + idle.sum());
     let (healed, end) = (calm.schedule.duration, elapsed.max(calm.schedule.duration * 3 / 2));
-    // Health checks after the faults count against a quota too, and the history may lack them.
-    let probes = Samples::of(execution, Stage::Operations).map_or(0, |(_, own)| own.writes);
     let mut extra = repeated(&calm, &plan.load.read, extra_requests(run, operations.len()));
     if f != plan.load.read {
         extra.extend(repeated(
             &calm,
             f,
-            events(run, EventType::Invoke, f).count() + probes as usize,
+            events(run, EventType::Invoke, f).count() + checking_writes(run) as usize,
         ));
     }
     let gap = (end - healed) / extra.len().max(1) as u64;
     let spread = |(index, operation)| PlannedOperation { at: healed + gap * index, ..operation };
     operations.extend((0..).zip(extra).map(spread));
-    let mut next = Nanos::ZERO;
+    // A client that falls behind never sends its last requests, so it gets twice the time that a request usually took.
+    let (mut next, pause) = (Nanos::ZERO, PAUSE.max(median_latency(run) * 2));
     for operation in &mut operations {
         operation.at = operation.at.max(next);
-        next = operation.at + PAUSE;
+        next = operation.at + pause;
     }
     Some(calm.with_clients(vec![ClientPlan { operations }]).with_duration(end.max(next)))
+}
+
+fn median_latency(run: &Case) -> Nanos {
+    let latency = |operation: &Operation<'_>| Some(operation.ok()?.time.0 - operation.call.time.0);
+    let mut all =
+        Vec::from_iter(Timeline::of(&run.execution).operations.iter().filter_map(latency));
+    all.sort_unstable();
+    Nanos(all.get(all.len() / 2).copied().unwrap_or(0))
 }
 
 /// About how many requests the faults have added to the `planned` ones: health checks and retries.
