@@ -188,7 +188,20 @@ pub(super) async fn after_empty_start(lab: &Lab, run: Case) -> Case {
         return run;
     };
     plan.baseline.required = samples.before;
+    // The repetition has no baseline of its own from which to learn how many successes in a row it may demand.
+    if clean.as_ref().is_some_and(fails_at_times) {
+        plan.baseline.streak = 1;
+    }
     lab.repeat(Purpose::CleanBaseline, &run, plan).await.unwrap_or(run)
+}
+
+/// Whether an operation both succeeded and failed at one node.
+fn fails_at_times(Case { execution, .. }: &Case) -> bool {
+    let ends = |kinds: &[EventType]| {
+        let events = execution.history.iter().filter(|event| kinds.contains(&event.kind));
+        BTreeSet::from_iter(events.map(|event| (&event.f, &event.node)))
+    };
+    !ends(&[EventType::Ok]).is_disjoint(&ends(&[EventType::Fail, EventType::Info]))
 }
 
 /// A baseline without writes does not make a run wait until writes succeed again. If such a run is unknown and has no
