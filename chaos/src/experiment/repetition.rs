@@ -141,7 +141,7 @@ pub(super) async fn after_boot(lab: &Lab, mut run: Case) -> Case {
 /// go unnoticed. If more operations succeed after a fault-free boot, the run is repeated, and must pass those too.
 pub(super) async fn after_startup_faults(lab: &Lab, run: Case) -> Case {
     let samples = |case: &Case| Some(Samples::of(&case.execution, Stage::Operations)?.1);
-    let is_in_doubt = run.status() == Status::Valid
+    let is_in_doubt = run.status() != Status::Invalid
         && run.plan.has_startup_faults()
         && run.plan.oracle.checks.contains(&Property::RECOVERY)
         && run.plan.baseline.required.is_empty();

@@ -34,9 +34,9 @@ pub async fn examine(lab: Lab, run: Case, claim: Option<Claim>) -> Examined {
     lab.learn(&run);
     let (run, repeated) = repetition::after_stall(&lab, run).await;
     let run = repetition::after_boot(&lab, run).await;
+    let run = repetition::after_read_only_baseline(&lab, run).await;
     let run = repetition::after_startup_faults(&lab, run).await;
     let run = repetition::after_empty_start(&lab, run).await;
-    let run = repetition::after_read_only_baseline(&lab, run).await;
     // A counterexample that passes only with less shows no fix.
     let Settled { mut case, mut diagnostics, .. } = match claim {
         Some(_) => settle(&lab, run).await,
