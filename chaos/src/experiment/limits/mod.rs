@@ -141,7 +141,6 @@ fn with_less(case @ Case { plan: run, execution, .. }: &Case, amount: Amount) ->
     if matches!(amount, Amount::Operations(most) if quota::checking_writes(case) > most)
         && !run.has_deadline()
     {
-        (plan.baseline.streak, plan.baseline.concurrency) = (0, None);
         plan.baseline.pause = CHECK_PAUSE.max(baseline.pause * FACTOR);
     }
     (plan != *run).then(|| labelled(run, plan))
