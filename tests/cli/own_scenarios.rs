@@ -25,6 +25,10 @@ def post(body, path='/steps'):
 #[test(slow, needs(Kernel, PythonModule("pytest")))]
 fn a_test_finds_the_stale_read_of_the_example_and_its_fix_is_verified() {
     let home = Home::like("examples/raft");
+    // pytest lists the working directory, so the run and its replay must find the same entries there.
+    for out in ["found", "again"] {
+        std::fs::create_dir(home.path().join(out)).unwrap();
+    }
     let found = home
         .uncached("run raft.yaml --exact --seed 1 --out found --no-shrink --scenario", &[PYTEST])
         .code(1);
@@ -34,7 +38,8 @@ fn a_test_finds_the_stale_read_of_the_example_and_its_fix_is_verified() {
     let run = home.campaign("found").join("runs/1");
     let run = run.to_str().unwrap();
     let story = home.uncached("logs --story", &[run]).code(0);
-    says(&story, "    ⇒ the scenario's step 4 is {\"await-leader\"");
+    // The column of the node is empty.
+    assert!(story.out.contains("    ⇒ the scenario's step 4 is {\"await-leader\""), "{story}");
     home.uncached("replay --exact --out again", &[run]).code(1);
     for file in ["history.jsonl", "faults.jsonl", "nodes/n1/stderr.log"] {
         assert_eq!(home.run_file("again", file), home.run_file("found", file), "{file}");
