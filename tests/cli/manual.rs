@@ -78,7 +78,7 @@ fn every_workload_loads_and_names_the_schema() {
 #[test]
 fn every_workload_of_the_hunt_loads_and_is_in_a_table() {
     let read = |file| fs::read_to_string(repository(file)).expect("a page");
-    let tables = read("benches/hunt/known.toml") + &read("docs/findings/hunt.md");
+    let tables = read("benches/hunt/known.toml") + &read("benches/hunt/RESULTS.md");
     let systems = fs::read_dir(repository("benches/hunt")).expect("the hunt").flatten();
     let files = systems.flat_map(|system| fs::read_dir(system.path())).flatten().flatten();
     for file in files.map(|it| it.path()).filter(|it| it.extension().is_some_and(|it| it == "yaml"))
@@ -91,7 +91,7 @@ fn every_workload_of_the_hunt_loads_and_is_in_a_table() {
 
 #[test(needs(Python))]
 fn the_table_of_the_hunt_is_that_of_its_ledger() {
-    let page = fs::read_to_string(repository("docs/findings/hunt.md")).expect("a page");
+    let page = fs::read_to_string(repository("benches/hunt/RESULTS.md")).expect("a page");
     let printed = search(&Home::new(), &[]).code(0);
     let (rows, _) = printed.out.split_once("| **all**").expect("a row of totals");
     for row in rows.lines() {
