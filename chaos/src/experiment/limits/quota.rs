@@ -40,6 +40,8 @@ pub(in crate::experiment) const EXCUSE: Excuse = Excuse {
         // Let the control wait as long as the run did: a temporary limit does not explain a permanent refusal.
         if context.world.is_deterministic() {
             calm.schedule.wait.overtime = run.plan.schedule.wait.overtime;
+            // Data may expire during a slow control, which must not end its wait.
+            calm.schedule.wait.ends_at_violation = false;
         }
         Some(calm)
     }),
