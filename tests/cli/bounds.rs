@@ -75,5 +75,5 @@ fn a_lease_that_blocks_the_first_write_is_awaited() {
   - wait: 1s
   - repeat: { times: 6, steps: [send: { op: put }] }";
     campaign("lease", "422", steps, "").code(0);
-    says(&campaign("lease keeps-lease", "422", steps, "").code(1), "✗ recovery 1 of 1 run");
+    says(&campaign("lease keeps-lease", "422", steps, "-j 1").code(1), "✗ recovery 1 of 1 run");
 }
