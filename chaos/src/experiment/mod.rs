@@ -9,6 +9,7 @@
 //! | Is the system as fast as before the faults? | `throughput` |
 //! | Does output buffering hide a forbidden log line? | `terminal` |
 //! | Is a verdict unknown only because of a stall or a failed boot? | `repetition` |
+//! | What must work again, if a fault preceded the baseline? | `baseline` |
 //! | Has the run exceeded a lifetime, a quota or a rate limit? | `limits` |
 //! | Which faults does a failure need? | [`needs`] |
 //! | Is a failure a known finding that the workload accepts? | `acceptance` |
@@ -28,6 +29,7 @@
 //! * An experiment that is stopped from outside concludes that it is unfinished.
 
 mod acceptance;
+mod baseline;
 mod budget;
 pub mod control;
 mod drill;
@@ -62,5 +64,6 @@ pub use rate::Rate;
 pub use repetition::is_only_stalled;
 pub use spent::{Probe, Spent};
 pub use throughput::backlog_pace;
+pub(crate) use throughput::median_latency;
 pub use verdict::{Examined, examine};
 pub use witness::Witness;

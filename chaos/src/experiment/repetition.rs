@@ -4,21 +4,20 @@
 //! first execution is kept as a trial.
 
 use super::lab::{Lab, Purpose};
-use super::vary::{self, labelled, on_behalf_of};
+use super::vary::{self, on_behalf_of};
 use crate::check::control::without_faults;
 use crate::check::{Property, PropertyExt, Status, Trait, Verdict, Violation, check};
 use crate::diagnostic::Diagnostic;
 use crate::driver::DAY;
 use crate::facts::Payload;
 use crate::facts::notes::Note;
-use crate::facts::probe::{Probe, Sample, Samples, Stage, lost};
+use crate::facts::probe::{Probe, Samples, Stage};
 use crate::faults::date_jump::DateJump;
 use crate::finding::Case;
 use crate::plan::{ClientPlan, Moment, Plan, PlannedFault};
 use crate::world::WorldKind;
-use chaos_checker::{Budget, Event, EventType};
+use chaos_checker::Budget;
 use chaos_node::{Nanos, NodeId};
-use std::collections::BTreeSet;
 
 /// The number of further boots in which a node must also exit, before the exit is attributed to an error in the workload.
 const BOOTS: usize = 8;
@@ -135,100 +134,6 @@ pub(super) async fn after_boot(lab: &Lab, mut run: Case) -> Case {
         }
     }
     run
-}
-
-/// A fault during the boot precedes the check of what works before the faults, so a node that it broke for good would
-/// go unnoticed. If more operations succeed after a fault-free boot, the run is repeated, and must pass those too.
-pub(super) async fn after_startup_faults(lab: &Lab, run: Case) -> Case {
-    let samples = |case: &Case| Some(Samples::of(&case.execution, Stage::Operations)?.1);
-    let is_in_doubt = run.status() != Status::Invalid
-        && run.plan.has_startup_faults()
-        && run.plan.oracle.checks.contains(&Property::RECOVERY)
-        && run.plan.baseline.required.is_empty();
-    let own = is_in_doubt.then(|| samples(&run)).flatten();
-    let Some(own) = own.filter(|own| !own.after.iter().all(Sample::works)) else { return run };
-    let control =
-        on_behalf_of(&run.plan, "control", only_boot(&run.plan, vec![Property::RECOVERY]));
-    if let Some(clean) = lab.execute(Purpose::Control, control).await.as_ref().and_then(samples) {
-        if lost(&clean.before, &own.after).is_empty() {
-            return run;
-        }
-        let mut plan = run.plan.clone();
-        plan.baseline.required = clean.before;
-        if let Some(repetition) = lab.repeat(Purpose::CleanBaseline, &run, plan).await {
-            return repetition;
-        }
-    }
-    let reason = "a node fails after a fault in the first boot, and the control without that fault is inconclusive";
-    run.doubting(&[Property::RECOVERY], reason, &lab.context.accepted)
-}
-
-/// A run with a fault before the first write has no baseline, so it cannot tell a broken store from a wrong description. If it is
-/// unknown, it is repeated, and must pass the baseline of a boot without faults.
-pub(super) async fn after_empty_start(lab: &Lab, run: Case) -> Case {
-    let Plan { schedule, load, oracle, baseline, .. } = &run.plan;
-    if run.status() != Status::Unknown
-        || !schedule.start.is_empty
-        || !oracle.checks.contains(&Property::RECOVERY)
-        || !baseline.required.is_empty()
-    {
-        return run;
-    }
-    let mut plan = run.plan.clone();
-    plan.baseline.operations = writes(&plan).into_iter().chain([load.read.clone()]).collect();
-    plan.baseline.concurrency = None;
-    let mut control =
-        on_behalf_of(&run.plan, "control", only_boot(&plan, vec![Property::RECOVERY]));
-    control.schedule.start.is_empty = false;
-    let clean = lab.execute(Purpose::Control, control).await;
-    let clean = clean.filter(|clean| clean.status() == Status::Valid);
-    let Some((_, samples)) =
-        clean.as_ref().and_then(|clean| Samples::of(&clean.execution, Stage::Operations))
-    else {
-        return run;
-    };
-    plan.baseline.required = samples.before;
-    // The repetition has no baseline of its own from which to learn how many successes in a row it may demand.
-    if clean.as_ref().is_some_and(fails_at_times) {
-        plan.baseline.streak = 1;
-    }
-    lab.repeat(Purpose::CleanBaseline, &run, plan).await.unwrap_or(run)
-}
-
-/// Whether an operation both succeeded and failed at one node.
-fn fails_at_times(Case { execution, .. }: &Case) -> bool {
-    let ends = |kinds: &[EventType]| {
-        let events = execution.history.iter().filter(|event| kinds.contains(&event.kind));
-        BTreeSet::from_iter(events.map(|event| (&event.f, &event.node)))
-    };
-    !ends(&[EventType::Ok]).is_disjoint(&ends(&[EventType::Fail, EventType::Info]))
-}
-
-/// A baseline without writes does not make a run wait until writes succeed again. If such a run is unknown and has no
-/// acknowledged write, it is repeated with writes in its baseline.
-pub(super) async fn after_read_only_baseline(lab: &Lab, run: Case) -> Case {
-    let (tried, writes) = (&run.plan.baseline.operations, writes(&run.plan));
-    let is_acknowledged = |event: &Event| event.kind == EventType::Ok && writes.contains(&event.f);
-    if run.status() != Status::Unknown
-        || run.execution.phases.healed.is_none()
-        || tried.is_empty()
-        || writes.iter().all(|write| tried.contains(write))
-        || run.execution.history.iter().any(is_acknowledged)
-    {
-        return run;
-    }
-    let mut plan = run.plan.clone();
-    plan.baseline.operations.extend(writes.into_iter().filter(|write| !tried.contains(write)));
-    lab.repeat(Purpose::CleanBaseline, &run, labelled(&run.plan, plan)).await.unwrap_or(run)
-}
-
-/// The names of the operations with which a baseline tests that the cluster accepts writes.
-fn writes(plan: &Plan) -> BTreeSet<String> {
-    if let Some(write) = &plan.load.write {
-        return BTreeSet::from([write.clone()]);
-    }
-    let all = plan.operations().map(|planned| &planned.op.f);
-    all.filter(|f| **f != plan.load.read).cloned().collect()
 }
 
 pub(super) fn only_boot(plan: &Plan, checks: Vec<Property>) -> Plan {

@@ -178,3 +178,17 @@ fn rate(Case { plan, execution, .. }: &Case) -> Option<u64> {
     };
     (1..).zip(&writes).skip(writes.len() / 2).filter_map(rate).max()
 }
+
+/// The median duration of the successful operations whose times of call and response `counts` accepts.
+pub(crate) fn median_latency(
+    execution: &Execution,
+    counts: impl Fn(Nanos, Nanos) -> bool,
+) -> Option<Nanos> {
+    let latency = |operation: &Operation<'_>| {
+        let (call, end) = (Nanos(operation.call.time.0), Nanos(operation.ok()?.time.0));
+        counts(call, end).then(|| end - call)
+    };
+    let mut all = Vec::from_iter(Timeline::of(execution).operations.iter().filter_map(latency));
+    all.sort_unstable();
+    all.get(all.len() / 2).copied()
+}

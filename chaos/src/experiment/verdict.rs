@@ -6,8 +6,8 @@
 use super::excuses::{Settled, awaited, settle};
 use super::lab::{Lab, Purpose};
 use super::limits::settle_within;
-use super::repetition;
 use super::verification::{Claim, Verification, verify};
+use super::{baseline, repetition};
 use crate::check::{Property, Status};
 use crate::diagnostic::Diagnostic;
 use crate::finding::Case;
@@ -34,9 +34,7 @@ pub async fn examine(lab: Lab, run: Case, claim: Option<Claim>) -> Examined {
     lab.learn(&run);
     let (run, repeated) = repetition::after_stall(&lab, run).await;
     let run = repetition::after_boot(&lab, run).await;
-    let run = repetition::after_read_only_baseline(&lab, run).await;
-    let run = repetition::after_startup_faults(&lab, run).await;
-    let run = repetition::after_empty_start(&lab, run).await;
+    let run = baseline::complete(&lab, run).await;
     // A counterexample that passes only with less shows no fix.
     let Settled { mut case, mut diagnostics, .. } = match claim {
         Some(_) => settle(&lab, run).await,

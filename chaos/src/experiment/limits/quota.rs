@@ -8,6 +8,7 @@ use crate::check::{Property, Status};
 use crate::diagnostic::Diagnostic;
 use crate::experiment::excuses::{Excuse, Explanation, awaited, without_faults};
 use crate::experiment::lab::{Lab, Purpose};
+use crate::experiment::median_latency;
 use crate::experiment::vary::labelled;
 use crate::facts::probe::{Samples, Stage};
 use crate::faults::Fault;
@@ -15,7 +16,6 @@ use crate::finding::Case;
 use crate::plan::{ClientPlan, Plan, PlannedOperation};
 use chaos_checker::{Event, EventType};
 use chaos_node::Nanos;
-use chaos_property::{Operation, Timeline};
 use std::collections::BTreeSet;
 
 /// The shortest time between two requests of a control.
@@ -167,20 +167,13 @@ fn control_of(run: &Case, f: &str, since: Nanos) -> Option<Plan> {
     let spread = |(index, operation)| PlannedOperation { at: healed + gap * index, ..operation };
     operations.extend((0..).zip(extra).map(spread));
     // A client that falls behind never sends its last requests, so it gets twice the time that a request usually took.
-    let (mut next, pause) = (Nanos::ZERO, PAUSE.max(median_latency(run) * 2));
+    let usual = median_latency(execution, |_, _| true).unwrap_or_default();
+    let (mut next, pause) = (Nanos::ZERO, PAUSE.max(usual * 2));
     for operation in &mut operations {
         operation.at = operation.at.max(next);
         next = operation.at + pause;
     }
     Some(calm.with_clients(vec![ClientPlan { operations }]).with_duration(end.max(next)))
-}
-
-fn median_latency(run: &Case) -> Nanos {
-    let latency = |operation: &Operation<'_>| Some(operation.ok()?.time.0 - operation.call.time.0);
-    let mut all =
-        Vec::from_iter(Timeline::of(&run.execution).operations.iter().filter_map(latency));
-    all.sort_unstable();
-    Nanos(all.get(all.len() / 2).copied().unwrap_or(0))
 }
 
 /// About how many requests the faults have added to the `planned` ones: health checks and retries.

@@ -1,6 +1,7 @@
 //! The reference run: every night executes the same plan, so that times can be compared like with like.
 
 use super::{PlanGenerator, Proposal};
+use crate::experiment::median_latency;
 use crate::facts::Recorded;
 use crate::plan::Plan;
 use crate::search::schedule::Share;
@@ -8,7 +9,7 @@ use crate::search::situation::{self, Situation, Victim};
 use crate::search::state::State;
 use crate::workload::draw;
 use chaos_node::{Nanos, fnv1a};
-use chaos_property::{FaultRecord, Operation, Timeline};
+use chaos_property::FaultRecord;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
@@ -73,18 +74,15 @@ impl Reference {
     pub(in crate::search) fn of(plan: &Plan, execution: &Recorded) -> Reference {
         let content = (plan.nodes, plan.script(), plan.faults(), &plan.load.clients);
         let content = serde_json::to_vec(&content).expect("a plan is plain data");
-        let latency = |operation: &Operation<'_>| {
-            let (call, end) = (operation.call.time.0, operation.ok()?.time.0);
+        let is_calm = |call: Nanos, end: Nanos| {
             let meets = |fault: &FaultRecord| {
-                fault.attempted.0 <= end && fault.ended.is_none_or(|over| call <= over.0)
+                fault.attempted <= end && fault.ended.is_none_or(|over| call <= over)
             };
-            (end > call && !execution.faults.iter().any(meets)).then_some(Nanos(end - call))
+            end > call && !execution.faults.iter().any(meets)
         };
-        let mut all = Vec::from_iter(Timeline::of(execution).operations.iter().filter_map(latency));
-        all.sort_unstable();
         Reference {
             plan: format!("{:016x}", fnv1a(&content)),
-            latency: all.get(all.len() / 2).copied(),
+            latency: median_latency(execution, is_calm),
         }
     }
 }
