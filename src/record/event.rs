@@ -6,6 +6,7 @@ use super::start::CampaignStart;
 use chaos::driver::RunStatus;
 use chaos::experiment::verification::Milestone;
 use chaos::plan::Size;
+use chaos::search::Estimate;
 use chaos_node::Nanos;
 
 #[derive(Clone, Debug)]
@@ -30,8 +31,8 @@ pub enum CampaignEvent {
     },
     /// An extra execution has ended, such as one for a control run, for shrinking or for verifying a fix.
     TrialEnded,
-    /// With `-n auto`, about how many runs the campaign will have in all.
-    Estimated(u64),
+    /// With `-n auto`, about how much work the campaign has.
+    Estimated(Estimate),
     /// A deterministic run has failed. The run may be executed a second time before it is saved.
     Failed(Box<RunRecord>),
     /// A run that had finished before the campaign was resumed.

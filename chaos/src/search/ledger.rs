@@ -7,6 +7,16 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The size of an entry that needs a whole run to itself. Eight entries of size 1 share a run.
 pub(super) const RUN: u64 = 8;
+/// So many writes take about as long as a usual run.
+const WRITES_PER_RUN: u64 = 1000;
+
+/// An estimate of a campaign's work.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Estimate {
+    pub runs: u64,
+    /// The time that the remaining large runs need to store their data, as a number of usual runs.
+    pub storing: u64,
+}
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct EntryId(usize);
@@ -35,6 +45,8 @@ pub(super) struct Entry {
     generator: &'static str,
     /// The part of a [`RUN`] that this entry takes. 0 if it is optional, so that `-n auto` does not wait for it.
     size: u64,
+    /// The number of writes that precede this entry's fault.
+    writes: u64,
 }
 
 impl Entry {
@@ -55,8 +67,8 @@ pub(super) struct Ledger {
     pub megabytes: u64,
     pub outage: Nanos,
     pub idle: Nanos,
-    /// The generator that adds entries for what the runs of the others reach, unless earlier nights have listed those.
-    pub discoverer: Option<&'static str>,
+    /// Of the runs that had several entries: how many they had, and how many they tried.
+    shared: (u64, u64),
 }
 
 impl std::ops::Index<EntryId> for Ledger {
@@ -85,8 +97,27 @@ impl Ledger {
             was_missed: false,
             generator,
             size,
+            writes: 0,
         });
         EntryId(self.entries.len() - 1)
+    }
+
+    /// Adds an entry whose run must first store data with this number of writes.
+    pub fn add_large(
+        &mut self,
+        generator: &'static str,
+        name: String,
+        size: u64,
+        writes: u64,
+    ) -> EntryId {
+        let id = self.add(generator, name, size);
+        self.entries[id.0].writes = writes;
+        id
+    }
+
+    /// Records that a run with several entries has tried only some. The others need further runs.
+    pub fn record_shared(&mut self, entries: usize, tried: usize) {
+        self.shared = (self.shared.0 + entries as u64, self.shared.1 + tried.max(1) as u64);
     }
 
     /// Once no entry is pending, makes those pending that were attempted longest ago.
@@ -103,15 +134,19 @@ impl Ledger {
         }
     }
 
-    /// About how many runs the entries take that have not been attempted, and those that their runs will add.
-    pub fn runs_left(&self) -> u64 {
-        let is_left = |entry: &&Entry| matches!(entry.status, Status::Pending | Status::Deferred);
-        // On average, what a run discovers takes one more run.
-        let size = |entry: &Entry| match self.discoverer {
-            Some(discoverer) if discoverer != entry.generator => 2 * entry.size,
-            _ => entry.size,
-        };
-        self.entries.iter().filter(is_left).map(size).sum::<u64>().div_ceil(RUN)
+    /// The work for the entries that have not been attempted.
+    pub fn left(&self) -> Estimate {
+        let (planned, tried) = if self.shared.1 == 0 { (1, 1) } else { self.shared };
+        let (mut size, mut writes) = (0, 0);
+        for entry in self.needed() {
+            if matches!(entry.status, Status::Pending | Status::Deferred) {
+                let own = (entry.size * planned).min(RUN * tried);
+                (size, writes) = (size + own, writes + own * entry.writes);
+            }
+        }
+        let runs = size.div_ceil(RUN * tried);
+        // A quarter more is for runs that are not full, second attempts, and I/O points that are not known yet.
+        Estimate { runs: runs + runs / 4, storing: writes / (RUN * tried * WRITES_PER_RUN) }
     }
 
     /// The entries that `-n auto` tries.
@@ -170,7 +205,7 @@ impl Ledger {
         let firsts = untried().filter(|entry| generators.insert(entry.generator));
         let examples = firsts.take(3).map(|entry| entry.name.clone()).collect();
         let mut summary = Vec::new();
-        match self.runs_left() + self.runs(Status::Running) {
+        match self.left().runs + self.runs(Status::Running) {
             _ if total == 0 => {}
             0 => summary.push(Diagnostic::SituationsTried { tried, total, examples }),
             runs => summary.push(Diagnostic::SituationsLeft { tried, total, runs, examples }),

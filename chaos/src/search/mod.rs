@@ -28,6 +28,7 @@ pub use generators::reference::{
     NAME as REFERENCE, ROUNDS as REFERENCE_ROUNDS, Reference, is_reference,
 };
 pub use generators::situations::{NAME as LIST, SWEEP, sweep_length};
+pub use ledger::Estimate;
 pub use memory::{Listing, Memory};
 pub use new_points::PointsBefore;
 pub(crate) use scripts::simulated as simulated_scripts;
@@ -198,12 +199,13 @@ impl Search {
 
     /// Whether `-n auto` ends before the run with this index, which must [be ready](Search::is_ready).
     pub fn is_over(&self, index: u64) -> bool {
-        self.state.scope.is_auto && self.runs_left(index) == 0
+        self.state.scope.is_auto && self.estimate(index).runs == index
     }
 
-    /// An estimate of the number of runs that `-n auto` still executes from this index on.
-    pub fn runs_left(&self, index: u64) -> u64 {
-        self.state.ledger.runs_left().max(MIN_RUNS.saturating_sub(index))
+    /// The estimate for all of `-n auto`, before the run with this index.
+    pub fn estimate(&self, index: u64) -> Estimate {
+        let left = self.state.ledger.left();
+        Estimate { runs: MIN_RUNS.max(index + left.runs), ..left }
     }
 
     /// The plan for a slot, or `None` if it is to be sampled from the slot's seed. The slot must [be ready](Search::is_ready).
@@ -286,6 +288,10 @@ impl Search {
                 None if !progress.episodes.is_empty() => ledger.set(id, Status::Pending),
                 _ => ledger.retry(id),
             }
+        }
+        if self.observes && tries.len() > 1 {
+            let tried = progress.episodes.iter().take(tries.len()).filter(|is_tried| **is_tried);
+            ledger.record_shared(tries.len(), tried.count());
         }
         ledger.writes = ledger.writes.max(progress.writes);
         ledger.outage = ledger.outage.max(progress.outage);

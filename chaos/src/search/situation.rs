@@ -5,6 +5,7 @@ use super::ledger::RUN;
 use super::listed::{ListedFault, of_role};
 use super::scripts;
 use super::state::State;
+use crate::client::padding;
 use crate::faults::disk::DiskTrouble;
 use crate::faults::partition::{Partition, Shape};
 use crate::faults::reset::{Reset, ResetStage};
@@ -117,6 +118,17 @@ pub(super) struct Episode {
 impl Moment {
     pub fn follows_crash(self) -> bool {
         matches!(self, Moment::Recovery | Moment::Restart)
+    }
+}
+
+impl Data {
+    /// The number of writes that store this data.
+    pub fn writes(self, state: &State) -> u64 {
+        match (self, state.value_size.or(state.workload.max_value_size)) {
+            (Data::Writes(count), _) => count,
+            (Data::Megabytes(count), Some(size)) => padding::values_for(count, size).unwrap_or(0),
+            _ => 0,
+        }
     }
 }
 

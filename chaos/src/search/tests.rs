@@ -354,6 +354,22 @@ fn stated_keys_hold_and_rule_out_only_their_own_entries() {
 }
 
 #[test]
+fn the_estimate_counts_the_data_to_store_and_learns_that_runs_end_early() {
+    let [whole, cut] = [usize::MAX, 1].map(|most| {
+        let edit = &|_: &Plan, progress: &mut Progress| progress.episodes.truncate(most);
+        let mut campaign = Campaign { edit, ..Campaign::new("nodes: 1", Exact, AUTO) };
+        campaign.execute(10, 1, &BTreeMap::new());
+        assert!(campaign.search.is_ready(slot(10)));
+        let estimate = campaign.search.estimate(10);
+        let (expected, left) = (estimate.runs - 10, campaign.complete().0.len() as u64 - 10);
+        assert!(expected.abs_diff(left) * 2 <= left, "{expected} for {left}");
+        assert!(estimate.storing >= 16, "{estimate:?}");
+        expected
+    });
+    assert!(cut > whole * 3 / 2, "{cut}, {whole}");
+}
+
+#[test]
 fn shards_divide_the_sweep() {
     let mut names = Vec::new();
     for shard in 0..3 {

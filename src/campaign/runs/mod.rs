@@ -199,8 +199,8 @@ impl RunSource<Checked> for Runs<'_> {
             // The start of a simulated run is not reported, because the run takes only milliseconds.
             let (workload, seed) = (plan.id.workload.clone(), plan.run_id());
             let State { planner, results, .. } = &mut *self.state();
-            if let Some(runs) = planner.estimate() {
-                results.emit(&CampaignEvent::Estimated(runs));
+            if let Some(estimate) = planner.estimate() {
+                results.emit(&CampaignEvent::Estimated(estimate));
             }
             results.emit(&CampaignEvent::RunStarted { workload, seed });
             if !self.trials.world.kind().is_deterministic() && plan.script().is_empty() {

@@ -10,7 +10,7 @@ use crate::record::{Listings, RunRecord};
 use chaos::diagnostic::Diagnostic;
 use chaos::experiment::{Probe, values};
 use chaos::plan::Plan;
-use chaos::search::{self, Progress, RunResult, Scope, Search, Slot, is_reference};
+use chaos::search::{self, Estimate, Progress, RunResult, Scope, Search, Slot, is_reference};
 use chaos::workload::Workload;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -26,8 +26,8 @@ pub struct Planner<'a> {
     most_waiting: usize,
     /// The workloads that get no further run.
     finished: BTreeSet<usize>,
-    /// With `-n auto`, about how many runs each workload will have.
-    estimates: BTreeMap<usize, u64>,
+    /// With `-n auto`, the estimate of each workload.
+    estimates: BTreeMap<usize, Estimate>,
 }
 
 impl<'a> Planner<'a> {
@@ -83,13 +83,15 @@ impl<'a> Planner<'a> {
         if !self.spec.options.is_auto() || self.is_saved(turn) {
             return false;
         }
-        self.estimates.insert(turn.workload, turn.number + search.runs_left(turn.number));
+        self.estimates.insert(turn.workload, search.estimate(turn.number));
         search.is_over(turn.number)
     }
 
-    /// With `-n auto`, about how many runs the campaign will have.
-    pub fn estimate(&self) -> Option<u64> {
-        self.spec.options.is_auto().then(|| self.estimates.values().sum())
+    /// With `-n auto`, the estimate of the whole campaign.
+    pub fn estimate(&self) -> Option<Estimate> {
+        let sum = |part: fn(&Estimate) -> u64| self.estimates.values().map(part).sum();
+        let (runs, storing) = (sum(|own| own.runs), sum(|own| own.storing));
+        self.spec.options.is_auto().then_some(Estimate { runs, storing })
     }
 
     /// The plan of an extra execution that finds the largest value that clients can write. Only a first run gets one.

@@ -314,7 +314,7 @@ impl Sink for Terminal {
                 self.progress.failed(run);
                 self.announce(run)?;
             }
-            CampaignEvent::Estimated(runs) => self.progress.estimated(*runs),
+            CampaignEvent::Estimated(estimate) => self.progress.estimated(*estimate),
             CampaignEvent::Recalled(run) => self.progress.recalled(run),
             CampaignEvent::RunEnded(run) => return self.ended(run),
             CampaignEvent::Watching { workload, seed, failure, containers, time } => {

@@ -5,6 +5,7 @@ use crate::record::{CampaignStart, RunRecord, Tally};
 use crate::report::words;
 use chaos::driver::RunStatus;
 use chaos::plan::Size;
+use chaos::search::Estimate;
 use chaos::text;
 use chaos_node::Nanos;
 use std::collections::{BTreeMap, BTreeSet};
@@ -26,7 +27,7 @@ struct Position {
 pub(super) struct Progress {
     wanted: Option<u64>,
     /// Stands in for that with `-n auto`.
-    estimate: Option<u64>,
+    estimate: Option<Estimate>,
     /// Runs from before `--resume`.
     before: u64,
     tally: Tally,
@@ -78,8 +79,8 @@ impl Progress {
         });
     }
 
-    pub(super) fn estimated(&mut self, runs: u64) {
-        self.estimate = Some(runs);
+    pub(super) fn estimated(&mut self, estimate: Estimate) {
+        self.estimate = Some(estimate);
     }
 
     pub(super) fn recalled(&mut self, run: &RunRecord) {
@@ -239,7 +240,7 @@ impl Progress {
         let (done, wanted) = self.executions();
         match (wanted, self.estimate) {
             (Some(wanted), _) => format!("{done}/{wanted}"),
-            (None, Some(estimate)) => format!("{done}/~{}", estimate.max(done)),
+            (None, Some(estimate)) => format!("{done}/~{}", estimate.runs.max(done)),
             (None, None) => done.to_string(),
         }
     }
@@ -286,7 +287,7 @@ impl Progress {
             let left = |wanted: u64| wanted.saturating_sub(self.done()) as f64 / rate;
             let left = self
                 .wanted
-                .or(self.estimate)
+                .or(self.estimate.map(|own| own.runs.max(self.done()) + own.storing))
                 .map(|wanted| format!(", {} left", clock(left(wanted).ceil() as u64)));
             let pace = if rate < 1.0 {
                 format!("{:.1} s per run", 1.0 / rate)

@@ -125,13 +125,15 @@ impl Amounts {
         }
         let goes_beyond = !state.scope.is_auto && state.world == WorldKind::Exact;
         let steps = (0..if goes_beyond { most } else { needed }).map(|step| {
-            let name = episodes(state, amount, step, 0).remove(0).name;
+            let situation::Episode { name, situation, .. } =
+                episodes(state, amount, step, 0).remove(0);
             let size = match step {
                 0 if amount.shared_role(state).is_some() => RUN / SHARED,
                 _ if step < needed => RUN,
                 _ => 0,
             };
-            state.ledger.add(NAME, name, size)
+            let writes = situation.data.writes(state);
+            state.ledger.add_large(NAME, name, size, writes)
         });
         self.0.push(Ladder { amount, steps: steps.collect(), measured: None });
     }

@@ -52,8 +52,6 @@ struct Points {
 
 pub(in crate::search) fn open(state: &mut State) -> Option<Share> {
     let mut points = Points { classes: Vec::new(), children: Children::new(state)? };
-    let discovers = applies(state) && state.scope.has_list && state.recalled.is_empty();
-    state.ledger.discoverer = discovers.then_some(NAME);
     for Discovery { sighting, data, action } in std::mem::take(&mut state.recalled) {
         let index = state.actions.iter().position(|own| Some(&own.name) == action.as_ref());
         // The workload may have changed since.
@@ -155,8 +153,9 @@ impl Points {
         let whose = peer.map_or("", |_| " when a peer is");
         let name = format!("{}{whose} {point}{}", fault.name, during.unwrap_or_default());
         let size = if is_optional { 0 } else { new.size(state) };
+        let writes = new.data.writes(state);
         for _ in 0..if matches!(fault.form(), Fault::PowerCut(_)) { POWER_CUTS } else { 1 } {
-            new.entries.push(state.ledger.add(NAME, name.clone(), size));
+            new.entries.push(state.ledger.add_large(NAME, name.clone(), size, writes));
         }
         self.classes.push(new);
     }
