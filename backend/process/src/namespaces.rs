@@ -176,6 +176,18 @@ pub(crate) fn retransmit_after_close() {
     }
 }
 
+/// Sets how long TCP retransmits in the thread's network.
+///
+/// Linux counts retransmissions, so with one a second ([`SETTINGS`]) it would give up within seconds, and supply a timeout that a
+/// program lacks. A patient network has the highest counts that Linux accepts: four minutes for data, and two for a handshake.
+pub(crate) fn set_tcp_patience(is_patient: bool) {
+    if fs::read_to_string("/proc/sys/net/ipv4/tcp_rto_max_ms").is_ok() {
+        let (data, handshake) = if is_patient { ("255", "127") } else { ("15", "6") };
+        let _ = fs::write("/proc/sys/net/ipv4/tcp_retries2", data);
+        let _ = fs::write("/proc/sys/net/ipv4/tcp_syn_retries", handshake);
+    }
+}
+
 fn try_link() -> io::Result<()> {
     let end = |name: &str, index| End {
         name: name.to_owned(),

@@ -5,7 +5,7 @@ mod pool;
 pub use pool::{ArenaError, Arenas};
 
 use crate::host::true_time;
-use crate::namespaces::{Netns, own_network};
+use crate::namespaces::{Netns, own_network, set_tcp_patience};
 use crate::node::{Body, Confinement, NodeCommand, NodeProcess, start};
 use crate::rewiring::Rewiring;
 use crate::view::View;
@@ -258,6 +258,14 @@ impl Arena {
             home.enter()?;
             result
         })
+    }
+
+    /// See [`set_tcp_patience`]. Nodes that share the host's network keep its settings.
+    pub(crate) fn set_tcp_patience(&self, node: NodeId, is_patient: bool) {
+        let _ = self.in_network(Endpoint::of(node), move || {
+            set_tcp_patience(is_patient);
+            Ok(())
+        });
     }
 
     fn rtnl(&self, end: Endpoint) -> io::Result<Rtnl<'static>> {

@@ -43,6 +43,8 @@ pub struct ClusterSpec {
     pub python_coverage: Vec<String>,
     /// See [`Plan::adds_reporters`].
     pub adds_reporters: bool,
+    /// See [`Plan::has_patient_tcp`].
+    pub has_patient_tcp: bool,
 }
 
 impl ClusterSpec {
@@ -76,6 +78,7 @@ impl ClusterSpec {
                 .as_ref()
                 .map_or_default(|machine| machine.python_coverage.clone()),
             adds_reporters: plan.adds_reporters(),
+            has_patient_tcp: plan.has_patient_tcp(),
             is_scripted: plan.has_written_steps(),
             counts_messages: plan
                 .script()

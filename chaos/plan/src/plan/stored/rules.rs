@@ -36,6 +36,11 @@ impl Plan {
             && !self.schedule.wait.ends_at_violation
     }
 
+    /// Whether a node's TCP retransmits for minutes before it gives up, instead of seconds.
+    pub fn has_patient_tcp(&self) -> bool {
+        self.id.rules >= Rules(2)
+    }
+
     /// Whether chaos adds its plugins that report test results, as for pytest and Jest, to a test command by default.
     pub fn adds_reporters(&self) -> bool {
         self.id.rules >= Rules(2)

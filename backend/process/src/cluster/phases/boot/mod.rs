@@ -94,12 +94,15 @@ async fn run_steps(cluster: &mut Cluster) -> Result<Option<Served>, String> {
     probe(cluster, since, None).await
 }
 
-/// Starts the helpers that nodes need, and creates the nodes' disks.
+/// Starts the helpers that nodes need, configures the nodes' networks, and creates their disks.
 fn create_surroundings(cluster: &mut Cluster) -> Result<(), String> {
     cluster
         .start_surroundings()
         .map_err(|error| format!("cannot prepare the surroundings of the nodes: {error}"))?;
     let (site, launcher) = (&cluster.context.site, &*cluster.context.launcher);
+    for node in site.spec.node_ids() {
+        site.arena.set_tcp_patience(node, site.spec.has_patient_tcp);
+    }
     let disks = Disk::all(site, site.world.limits(launcher.software().habits().storage), launcher)
         .map_err(|error| format!("cannot make the disks of nodes: {error}"))?;
     cluster.nodes.iter_mut().zip(disks).for_each(|(node, disk)| node.disk = disk);
