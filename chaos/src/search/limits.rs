@@ -78,6 +78,8 @@ pub(super) fn of_data(workload: &Workload, world: WorldKind, data: Data) -> Opti
         Data::Empty => {
             first(&[(workload.oracle.allowed_loss.is_some(), "`may_lose` or `at_most_once`")])
         }
+        // A container's disk also has the copies that chaos has made for it.
+        Data::Unflushed => first(&[(workload.target.has_containers(), "a container")]),
         Data::Aged(_) => of_load(workload, Load::Idle).or(of_minutes(workload, world)),
         Data::Long => first(&[
             (workload.padded_write().is_none(), "the kind of operations"),

@@ -63,6 +63,8 @@ pub(super) enum Data {
     #[default]
     Tiny,
     Empty,
+    /// What the first boot wrote has not been flushed.
+    Unflushed,
     Long,
     /// The system has been idle for this time.
     Aged(Nanos),
@@ -177,6 +179,7 @@ impl Situation {
         let data = match self.data {
             Data::Tiny => String::new(),
             Data::Empty => " before the first write".to_owned(),
+            Data::Unflushed => " before the first boot is flushed".to_owned(),
             Data::Long => " with long values".to_owned(),
             Data::Aged(time) => format!(" after {time} without requests"),
             Data::Writes(count) => format!(" with {count} writes"),

@@ -33,6 +33,8 @@ pub struct ClusterSpec {
     pub observe: Nanos,
     /// See [`Start::is_empty`](super::Start::is_empty).
     pub starts_empty: bool,
+    /// See [`Start::is_unflushed`](super::Start::is_unflushed).
+    pub starts_unflushed: bool,
     /// See [`Start::is_upgraded`](super::Start::is_upgraded).
     pub starts_upgraded: bool,
     /// See [`Start::megabytes`](super::Start::megabytes).
@@ -70,6 +72,7 @@ impl ClusterSpec {
             observe: plan.schedule.start.observe,
             megabytes: plan.schedule.start.megabytes,
             starts_empty: plan.schedule.start.is_empty,
+            starts_unflushed: plan.schedule.start.is_unflushed,
             starts_upgraded: plan.schedule.start.is_upgraded,
             faults: if plan.has_startup_faults() { plan.faults().to_vec() } else { Vec::new() },
             python_coverage: plan

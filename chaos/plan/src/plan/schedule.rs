@@ -34,6 +34,8 @@ pub struct Start {
     pub observe: Nanos,
     /// Whether chaos writes nothing during the boot, so that a fault can precede the first write.
     pub is_empty: bool,
+    /// Whether what the nodes wrote during the boot stays unflushed, so that a power cut can lose it.
+    pub is_unflushed: bool,
     /// Whether the nodes boot with the version that `upgrade` names, to test whether that version fails even without an upgrade.
     pub is_upgraded: bool,
     /// Whether the faults begin at once, while `may_lose` still allows the loss of the initial writes. Another run of

@@ -25,8 +25,8 @@ use crate::world::WorldKind;
 use chaos_node::NodeId;
 
 pub(super) const NAME: &str = "I/O points";
-/// The number of power cuts at each I/O point, because each samples only one way in which the disk may lose data.
-const POWER_CUTS: usize = 3;
+/// The number of power cuts in one place, because each samples only one way in which the disk may lose data.
+pub(super) const POWER_CUTS: usize = 3;
 /// An I/O point that a run reaches this often is assumed to be reached by ordinary writes, without a restart.
 pub(in crate::search) const FREQUENT: u64 = 16;
 /// The most I/O points to try. It bounds the work for a program whose file names all differ.
@@ -172,7 +172,7 @@ impl Class {
         match self.data {
             _ if state.workload.target.is_election() => RUN,
             _ if self.cause(state).is_some_and(|action| !action.is_repeatable()) => RUN,
-            Data::Tiny | Data::Empty => 1,
+            Data::Tiny | Data::Empty | Data::Unflushed => 1,
             Data::Long => 2,
             Data::Aged(_) | Data::Writes(..=FIRST_WRITES) => RUN / 2,
             Data::Writes(_) | Data::Megabytes(_) => RUN,
@@ -245,7 +245,7 @@ impl PlanGenerator for Points {
         if !state.scope.has_list {
             return;
         }
-        let data = if run.data == Data::Empty { Data::Tiny } else { run.data };
+        let data = if run.data < Data::Long { Data::Tiny } else { run.data };
         let is_tried = |action: &Action| action.entry.is_some_and(|id| run.tries.contains(&id));
         let action = state.actions.iter().position(is_tried);
         // If a run mixed operator actions with other faults, it is unknown which I/O points need them, so skip it.

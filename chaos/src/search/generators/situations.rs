@@ -4,6 +4,7 @@
 //! other timing, load and kind of data with one fault.
 
 use super::amounts::FIRST_WRITES;
+use super::points::POWER_CUTS;
 use super::{Finished, PlanGenerator, Proposal};
 use crate::faults::{Fault, disk::DiskTrouble};
 use crate::search::ledger::{EntryId, RUN, Status};
@@ -140,6 +141,15 @@ fn variations(state: &State, index: usize) -> Vec<Situation> {
         if applies && is_brief && limits::of_data(workload, *world, data).is_none() {
             all.push(Situation { data, ..usual });
         }
+    }
+    // Only the first power cut of a run can lose what the boot wrote.
+    let data = Data::Unflushed;
+    if matches!(form, Fault::PowerCut(_))
+        && is_brief
+        && fault.victim == Victim::Leader
+        && limits::of_data(workload, *world, data).is_none()
+    {
+        all.extend([Situation { data, ..usual }; POWER_CUTS]);
     }
     all
 }

@@ -69,6 +69,8 @@ pub(in crate::search) fn plan(state: &State, episodes: &[Episode], seed: u64) ->
     let mut plan = run.builder.finish(seed);
     if data == Data::Empty {
         (plan.schedule.start.is_empty, plan.baseline.operations) = (true, Vec::new());
+    } else if data == Data::Unflushed {
+        plan.schedule.start.is_unflushed = true;
     } else if let Data::Megabytes(count) = data {
         plan.schedule.start.megabytes = count;
     }
@@ -147,7 +149,7 @@ impl<'a> Run<'a> {
                 // Check the cluster before the fault, because a restart could repair what the idle time has broken.
                 self.builder.await_service(&at);
             }
-            Data::Tiny | Data::Empty | Data::Long => {}
+            Data::Tiny | Data::Empty | Data::Unflushed | Data::Long => {}
         }
     }
 

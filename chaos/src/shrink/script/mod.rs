@@ -55,6 +55,8 @@ pub(super) fn derive(shrinker: &mut Shrinker<'_>) {
         && !run.has_startup_faults()
         // A workload's `steps` always follow a write, so a script cannot start on an empty store.
         && !run.schedule.start.is_empty
+        // They also follow a flush.
+        && !run.schedule.start.is_unflushed
     {
         let (mut failed, targets) = (shrinker.failed.clone(), shrinker.oracle.targets);
         let is_timed = shrinker.oracle.is_timed;

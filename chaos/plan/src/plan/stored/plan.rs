@@ -130,6 +130,8 @@ struct BaselineFile {
     #[serde(skip_serializing_if = "is_default")]
     starts_empty: bool,
     #[serde(skip_serializing_if = "is_default")]
+    starts_unflushed: bool,
+    #[serde(skip_serializing_if = "is_default")]
     starts_upgraded: bool,
     #[serde(skip_serializing_if = "is_default")]
     stays_recent: bool,
@@ -240,6 +242,7 @@ impl BaselineFile {
             whole_wait: wait.whole_limit,
             observe: start.observe,
             starts_empty: start.is_empty,
+            starts_unflushed: start.is_unflushed,
             starts_upgraded: start.is_upgraded,
             stays_recent: start.stays_recent,
             megabytes: start.megabytes,
@@ -255,6 +258,7 @@ impl BaselineFile {
             start: Start {
                 observe: self.observe,
                 is_empty: self.starts_empty,
+                is_unflushed: self.starts_unflushed,
                 is_upgraded: self.starts_upgraded,
                 stays_recent: self.stays_recent,
                 megabytes: self.megabytes,
@@ -415,7 +419,7 @@ mod tests {
     #[test]
     fn each_switch_of_a_file_survives_the_conversion() {
         let switches = "ends_at_violation awaits_convergence tries_each_node survives_death can_boot starts_empty \
-            starts_upgraded stays_recent ignores_roles keeps_date survives_date_jump needs_success";
+            starts_unflushed starts_upgraded stays_recent ignores_roles keeps_date survives_date_jump needs_success";
         for switch in switches.split_whitespace() {
             let baseline = json!({
                 "keys": ["k"], "operations": ["put"], "values_above": 1, "streak": 2, "concurrency": 3, "pause": 5, "megabytes": 6, "timed_keys": 4,

@@ -66,6 +66,10 @@ impl Disk {
         let disk = |node| {
             let folder = site.arena.data_dir(node);
             let volume = has_volumes.then(|| Volume::create(&folder, size)).transpose()?;
+            if let Some(volume) = volume.as_ref().filter(|_| site.spec.starts_unflushed) {
+                // The empty folder is ours, so no power cut may lose it.
+                volume.sync()?;
+            }
             let (faults, shared) = (Shared::default(), launcher.elsewhere(site, node));
             *faults.lock() = State {
                 device: volume.as_ref().map(Volume::device),
@@ -80,16 +84,18 @@ impl Disk {
         site.spec.node_ids().map(disk).collect()
     }
 
-    /// Flushes the disk once the cluster serves, as if it had been set up long ago, so that a power cut loses only what
-    /// the run wrote. It also samples the disk's flush latency from `seed`.
-    pub fn settle(&self, seed: u64, process: Option<i32>) -> io::Result<()> {
+    /// Flushes the disk once the cluster serves, as if it had been set up long ago, unless the run starts unflushed.
+    /// It also samples the disk's flush latency from the run's seed.
+    pub fn settle(&self, spec: &ClusterSpec, process: Option<i32>) -> io::Result<()> {
         let Some(volume) = &self.volume else { return Ok(()) };
-        volume.sync()?;
+        if !spec.starts_unflushed {
+            volume.sync()?;
+        }
         // This fails if the node has exited, which is reported elsewhere as a crash.
         let _ = process.map(|process| volume.watch(process));
         let mut state = self.faults.lock();
         // A flush takes 0.1 to 1.6 ms, as on an SSD. If it took no time, no power cut could interrupt an fsync.
-        state.flush = Nanos(100_000 << Rng::stream(seed, "flush").below(5));
+        state.flush = Nanos(100_000 << Rng::stream(spec.seed, "flush").below(5));
         state.configure();
         Ok(())
     }

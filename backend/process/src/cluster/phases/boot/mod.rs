@@ -432,7 +432,7 @@ impl ClientWatch {
 pub fn flush_disks(cluster: &Cluster) -> Result<(), String> {
     let spec = &cluster.context.site.spec;
     for node in cluster.nodes.iter() {
-        let flushed = node.disk.settle(spec.seed, node.leaders().first().copied());
+        let flushed = node.disk.settle(spec, node.leaders().first().copied());
         flushed.map_err(|error| format!("cannot sync the disks of nodes: {error}"))?;
         if !spec.target.is_test() {
             // Later listings of the node's files are compared with this one.
