@@ -46,6 +46,7 @@ mod isolation;
 #[cfg(backend)]
 mod jepsen;
 mod kernel_source;
+mod kindness;
 mod lagging_reads;
 mod leaves_nothing;
 mod logs;

@@ -9,6 +9,7 @@ use crate::faults::http::Outcome;
 use crate::faults::partition::Shape;
 use crate::faults::reset::{self, Reset};
 use crate::faults::slow_link::{self, SlowLink};
+use crate::faults::terminate::{self, Stop, Terminate};
 use crate::faults::vanish::{self, Vanish};
 use crate::faults::{Fault, NodeSpec, Source};
 use crate::network::Ppm;
@@ -60,6 +61,11 @@ impl ListedFault {
         (self.victim != Victim::Own || !self.form().kills()).then_some(self.role)
     }
 
+    /// Whether this fault shuts down a follower, which is done while that catches up.
+    pub fn interrupts_catch_up(&self) -> bool {
+        self.victim == Victim::Follower && matches!(self.form(), Fault::Terminate(_))
+    }
+
     pub fn kills_all(&self) -> bool {
         !self.is_long && matches!(self.form(), Fault::Kill(kill) if kill.victims == NodeSpec::All)
     }
@@ -85,6 +91,7 @@ impl ListedFault {
     fn rank(&self) -> (u8, Reverse<Option<NodeId>>) {
         let kind = match self.form() {
             _ if matches!(self.victim, Victim::Node(_)) => 5,
+            Fault::Partition(_) if self.is_long && self.victim == Victim::Leader => 0,
             Fault::Kill(_) => u8::from(!self.is_long),
             Fault::Http(_) | Fault::Split(_) | Fault::Recreate(_) if !self.is_long => 2,
             Fault::Pause(_) | Fault::Partition(_) | Fault::Reset(_) | Fault::Vanish(_)
@@ -92,7 +99,11 @@ impl ListedFault {
             {
                 3
             }
-            Fault::PowerCut(_) | Fault::Disk(_) | Fault::Reset(_) if !self.is_long => 4,
+            Fault::PowerCut(_) | Fault::Terminate(_) | Fault::Disk(_) | Fault::Reset(_)
+                if !self.is_long =>
+            {
+                4
+            }
             _ => 6,
         };
         (kind, Reverse(self.group()))
@@ -183,11 +194,16 @@ pub(super) fn all(workload: &Workload, world: WorldKind) -> Vec<ListedFault> {
     list.all
 }
 
-/// Extra faults for a workload that does not list its own: a full disk, a vanishing host, and connection resets.
+/// Extra faults for a workload that does not list its own: a full disk, a shutdown, a vanishing host, and connection resets.
 fn implied(workload: &Workload, sources: &[Allowed], role: NodeId) -> Vec<Fault> {
     let victims = NodeSpec::Node(role);
     let reset = |share| Fault::from(Reset { victims, share, at: None, between: None });
     let mut faults = vec![Disk { victims, trouble: DiskTrouble::Full }.into()];
+    if sources.iter().all(|allowed| allowed.source.kind != terminate::KIND.name)
+        && may_kill(sources, role)
+    {
+        faults.push(Terminate { victims: Some(victims), stop: Stop::default() }.into());
+    }
     faults.extend(may_vanish(workload, sources, role).then(|| Vanish { victims }.into()));
     if workload.faults.iter().any(|source| source.kind == reset::KIND.name) {
         faults.extend((workload.nodes > 1).then(|| reset(EVERY_SEGMENT)));
@@ -205,11 +221,13 @@ fn implied(workload: &Workload, sources: &[Allowed], role: NodeId) -> Vec<Fault>
 
 /// Whether some kills of this node may also remove its host name (`vanish`), although the workload does not list that.
 pub(super) fn may_vanish(workload: &Workload, sources: &[Allowed], node: NodeId) -> bool {
-    let kills =
-        |allowed: &Allowed| matches!(allowed.on(NodeSpec::Node(node))[..], [Fault::Kill(_), ..]);
     workload.implied_faults.contains(&vanish::KIND.name)
         && exposes(workload, node, vanish::KIND.name)
-        && sources.iter().any(kills)
+        && may_kill(sources, node)
+}
+
+fn may_kill(sources: &[Allowed], node: NodeId) -> bool {
+    sources.iter().any(|it| matches!(it.on(NodeSpec::Node(node))[..], [Fault::Kill(_), ..]))
 }
 
 /// Whether this fault hits several nodes at once, so that no fault of a single node covers it.

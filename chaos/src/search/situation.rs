@@ -115,6 +115,8 @@ pub(super) struct Episode {
     pub is_suspect: bool,
     /// Whether other nodes are taken down afterwards, so that the only quorum includes the recovered victim.
     pub needs_victim: bool,
+    /// Whether the victim falls behind, and then gets the fault again and again while it catches up.
+    pub interrupts_catch_up: bool,
 }
 
 impl Moment {
@@ -152,6 +154,8 @@ impl Situation {
     pub fn size(self, state: &State) -> u64 {
         match (state.faults[self.fault].is_long, state.world.is_deterministic()) {
             _ if self.has_timetable(state) || !matches!(self.data, Data::Tiny | Data::Long) => RUN,
+            // Later writes would repair a copy that is incomplete.
+            _ if state.faults[self.fault].interrupts_catch_up() => RUN,
             (true, false) => RUN,
             (false, true) => 1,
             _ => 2,
@@ -230,6 +234,7 @@ impl Situation {
             crash: crash.map(|crash| crash.form().clone()),
             is_suspect: state.is_suspect(listed),
             needs_victim: false,
+            interrupts_catch_up: listed.interrupts_catch_up(),
         }
     }
 }

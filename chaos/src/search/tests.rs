@@ -370,6 +370,19 @@ fn the_estimate_counts_the_data_to_store_and_learns_that_runs_end_early() {
 }
 
 #[test]
+fn the_defaults_cut_off_the_leader_early_and_shut_down_a_follower_while_it_catches_up() {
+    let runs = first("nodes: 3", 40);
+    assert!(tried(&runs[..3]).contains(&"long partition of the last writer"));
+    let run = runs.iter().find(|run| run.tried() == ["terminate of another node"]).unwrap();
+    let steps = Vec::from_iter(run.plan.script().iter().map(|step| &step.act));
+    let delays = Vec::from_iter(steps.windows(2).filter_map(|pair| match pair {
+        [Act::Wait { time }, Act::Inject { fault: Fault::Terminate(_), .. }] => Some(*time),
+        _ => None,
+    }));
+    assert_eq!(delays, [1, 4, 16, 64].map(|times| delays[0] * times));
+}
+
+#[test]
 fn shards_divide_the_sweep() {
     let mut names = Vec::new();
     for shard in 0..3 {

@@ -13,7 +13,9 @@ use chaos_check::check::PropertyExt;
 use chaos_node::{Nanos, NodeId, Operation, Profile};
 use chaos_notation::units::{OneOf, Rate, Time};
 use chaos_notation::{Diagnostic, Document, Location, Spanned, Tree};
-use chaos_plan::faults::{self, DefaultFaults, FaultFile, Source, disk, reset, upgrade, vanish};
+use chaos_plan::faults::{
+    self, DefaultFaults, FaultFile, Source, disk, reset, terminate, upgrade, vanish,
+};
 use chaos_plan::plan::{ClientPolicy, Oracle};
 use chaos_plan::plan::{MOST_NODES, NO_MODEL, Property, TargetPlan, Timeouts, is_model_program};
 use chaos_plan::targets::{OptionValues, Subject, Targets};
@@ -659,7 +661,7 @@ fn stem(file: &str) -> String {
 fn implied_faults(raw: &File, target: &TargetPlan, nodes: u16) -> Vec<&'static str> {
     let is_reset = |fault: &Spanned<FaultFile>| matches!(fault.value, FaultFile::Reset(_));
     let mut kinds = match (&raw.faults, raw.default_faults) {
-        (None, None) => vec![disk::KIND.name, reset::KIND.name],
+        (None, None) => vec![disk::KIND.name, reset::KIND.name, terminate::KIND.name],
         (Some(listed), _) if listed.is_empty() || listed.iter().any(is_reset) => return Vec::new(),
         (_, Some(DefaultFaults::Extended | DefaultFaults::Thorough)) => vec![reset::KIND.name],
         _ => return Vec::new(),

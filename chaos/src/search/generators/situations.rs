@@ -68,7 +68,8 @@ fn initial(state: &State) -> Vec<Listed> {
         // Try each fault timing once per node role, because each role starts and connects in its own way.
         let role = (moment != Moment::Any).then_some(state.faults[fault].role);
         let single = if data >= Data::Long { Tier::Measured } else { Tier::Sweep };
-        let tier = if seen.insert((role, moment, load, data)) { single } else { Tier::Pair };
+        let is_new = seen.insert((role, moment, load, data)) || data == Data::Unflushed;
+        let tier = if is_new { single } else { Tier::Pair };
         all.push(Listed { situation, tier });
     }
     // Nodes start at different times in every deployment, so test that before less common faults, dependencies first.
@@ -91,12 +92,13 @@ fn initial(state: &State) -> Vec<Listed> {
 fn variations(state: &State, index: usize) -> Vec<Situation> {
     let State { workload, world, faults, .. } = state;
     let (fault, usual, mut all) = (&faults[index], Situation::usual(index), Vec::new());
-    if matches!(fault.victim, Victim::Node(_)) {
+    if matches!(fault.victim, Victim::Node(_)) || fault.interrupts_catch_up() {
         return all;
     }
     let (form, is_brief) = (fault.form(), fault.has_episodes && !fault.is_long);
     let has_crash = state.has_crash(fault.role);
-    let follows_crash = is_brief && has_crash && (fault.is_crash() || !form.kills());
+    let is_shutdown = matches!(form, Fault::Terminate(_)) && fault.victim == Victim::Leader;
+    let follows_crash = is_brief && has_crash && (fault.is_crash() || is_shutdown || !form.kills());
     let has_stages = fault.is_long
         && workload.nodes > 1
         && matches!(form, Fault::Reset(reset) if reset.at.is_none() && !fault.resets_all());
@@ -137,7 +139,9 @@ fn variations(state: &State, index: usize) -> Vec<Situation> {
     let may_fit = matches!(form, Fault::Disk(disk) if disk.trouble == DiskTrouble::Full)
         && state.value_size.is_some_and(|size| size < BLOCK);
     let (long, much) = (state.value_size > Some(0), Data::Writes(FIRST_WRITES));
-    for (data, applies) in [(Data::Empty, form.kills()), (Data::Long, long), (much, may_fit)] {
+    for (data, applies) in
+        [(Data::Empty, form.kills() && !is_shutdown), (Data::Long, long), (much, may_fit)]
+    {
         if applies && is_brief && limits::of_data(workload, *world, data).is_none() {
             all.push(Situation { data, ..usual });
         }

@@ -20,8 +20,9 @@ pub(super) fn build(builder: &mut Builder<'_>, world: WorldKind, turn: u64) {
     let rounds = 1 + turn % 3;
     for round in 0..rounds {
         let preferred = match turn % 4 {
-            0 | 2 => builder.faults.pause(),
-            1 => builder.faults.vanish.clone(),
+            0 => builder.faults.silence(),
+            1 => builder.faults.pause(),
+            2 => builder.faults.vanish.clone(),
             _ => None,
         };
         let Some(outage) = preferred.or_else(|| builder.faults.outage(&mut builder.rng)) else {

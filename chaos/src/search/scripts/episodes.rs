@@ -6,6 +6,7 @@ use super::builder::{Builder, DOWNTIME, LEADER, all, only};
 use super::faults::{Faults, is_disk_error};
 use super::{CHURN_CLIENTS, COLD_KEYS, elections, has_cold_keys, replicas};
 use crate::client::padding;
+use crate::experiment::growth::FACTOR;
 use crate::faults::{Fault, NodeSpec};
 use crate::plan::script::{Act, Condition, NodeRef, Selection, except};
 use crate::plan::{AllowedLoss, Plan, PlannedOperation};
@@ -24,6 +25,10 @@ const SLOWDOWN: u64 = 12;
 const SOME_WRITES: u64 = 96;
 /// The longest wait for a restarted node to listen. A node without clients may never open a port.
 const LONGEST_START: Nanos = Nanos::from_secs(10);
+
+/// The least delay between a restart and the first interruption of a catch-up, and the number of interruptions.
+const FIRST_INTERRUPTION: Nanos = Nanos::from_millis(8);
+const INTERRUPTIONS: u32 = 4;
 
 /// In real time, a `may_lose` window longer than this is waited out only in a dedicated run.
 const LONGEST_REAL_WINDOW: Nanos = Nanos::from_secs(5);
@@ -106,6 +111,7 @@ impl<'a> Run<'a> {
         }
         match &episode.watch {
             Some(watch) => self.at_point(episode, watch),
+            None if episode.interrupts_catch_up => self.interrupt_catch_up(&episode.fault),
             None => self.outage(episode),
         }
         self.check_health(episode);
@@ -159,6 +165,14 @@ impl<'a> Run<'a> {
         let may_lag = episode.victim == Victim::Follower && self.builder.faults.spare() > 0;
         let writes_meanwhile =
             matches!(data, Data::Writes(_) | Data::Megabytes(_)) && (may_lag || is_disk);
+        // Time must also pass after a recovery, which may start timers that the first boot does not.
+        if matches!(data, Data::Aged(_))
+            && self.load != Load::Idle
+            && episode.fault.kills()
+            && !episode.is_suspect
+        {
+            self.restart();
+        }
         if !writes_meanwhile {
             self.store(data, all());
         }
@@ -185,7 +199,45 @@ impl<'a> Run<'a> {
         if writes_meanwhile {
             self.store(data, if may_lag { except(&[VICTIM]) } else { all() });
         }
+        self.end_outage(&episode.fault);
+    }
+
+    /// Lets a follower fall behind, and injects the fault after each of several restarts. The delay grows by a factor of four, so
+    /// it soon falls into a catch-up of any length.
+    fn interrupt_catch_up(&mut self, fault: &Fault) {
+        self.builder.hit(fault, NodeRef::Follower, all(), VICTIM);
+        let writes = self.writes(SOME_WRITES);
+        self.builder.work(writes, except(&[VICTIM]));
+        let first = self.builder.rng.time(FIRST_INTERRUPTION..=FIRST_INTERRUPTION * FACTOR);
+        for step in 0..INTERRUPTIONS {
+            self.end_outage(fault);
+            self.builder.await_listening(only(VICTIM));
+            self.builder.wait(first * FACTOR.pow(step));
+            self.builder.hit(fault, NodeRef::Named(VICTIM.to_owned()), all(), VICTIM);
+            self.builder.wait(DOWNTIME);
+        }
+        self.end_outage(fault);
+    }
+
+    /// A node may serve while it shuts down, so the script waits until it has exited.
+    fn end_outage(&mut self, fault: &Fault) {
         self.builder.end(VICTIM);
+        if matches!(fault, Fault::Terminate(_)) {
+            self.builder.require(Condition::Healed, all());
+        }
+    }
+
+    /// Kills all nodes, or else one, and waits until the cluster serves reads again.
+    fn restart(&mut self) {
+        match (self.builder.faults.kill_of_all(), self.builder.faults.kill()) {
+            (Some(kill), _) => self.builder.inject(&kill, None, CRASHED),
+            (None, Some(kill)) => self.builder.hit(&kill, LEADER, all(), CRASHED),
+            (None, None) => return,
+        }
+        self.builder.wait(DOWNTIME);
+        self.builder.end(CRASHED);
+        self.builder.await_listening(all());
+        self.builder.await_service(&all());
     }
 
     /// Crashes a node, to test a fault during its restart, and points `victim` at it. False if crashes are ruled out.

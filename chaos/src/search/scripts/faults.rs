@@ -147,6 +147,10 @@ impl Faults {
         self.of_any.iter().find(|fault| matches!(fault, Fault::Kill(_))).cloned()
     }
 
+    pub(super) fn kill_of_all(&self) -> Option<Fault> {
+        self.of_all.iter().find(|fault| matches!(fault, Fault::Kill(_))).cloned()
+    }
+
     /// How many replicas may be down while a majority remains.
     pub(super) fn spare(&self) -> usize {
         (self.replicas.len() - 1) / 2

@@ -1,0 +1,49 @@
+//! Bugs that stay hidden if a run spares a program something that a real machine does.
+
+use crate::cli_support::{Home, says};
+
+#[test(slow, needs(Kernel, Python))]
+fn tcp_gives_up_only_after_minutes() {
+    for (outage, code) in [("3m", 0), ("5m", 1)] {
+        let home = Home::with(&format!(
+            "target: {{ run: exec /usr/bin/python3 -Su sender.py, leader: I lead }}
+nodes: 2
+checks: [no-crash]
+steps: [wait: 2s, cut: {{ nodes: [n1] }}, wait: {outage}]"
+        ));
+        home.write("sender.py", include_str!("kindness/sender.py"));
+        let ended = home.uncached("run w.yaml --exact --seed 1 --no-shrink", &[]).code(code);
+        assert_eq!(ended.words().contains("TimeoutError"), code == 1, "{ended}");
+    }
+}
+
+/// A campaign must find the defect in the named situation, and the store without it must pass the same plan.
+fn finds(defect: &str, fault: &str, situation: &str) {
+    let home = Home::with(&format!(
+        "target:
+  run: exec /usr/bin/python3 -S store.py $(cat defect)
+  client: {{ tcp: {{ get: 'GET ${{key}}', put: 'SET ${{key}} ${{value}}' }}, missing: none }}
+nodes: 1
+keys: 3
+max_value_size: 0B
+faults: [{fault}: {{}}]"
+    ));
+    home.write("store.py", include_str!("kindness/store.py"));
+    home.write("defect", defect);
+    let line = "run w.yaml --exact -n auto --seed 1 -j 1 --fail-fast --no-shrink";
+    let ended = home.uncached(line, &[]).code(1);
+    says(&ended, situation);
+    let replay = ended.out.lines().find_map(|line| line.split_once("replay  chaos "));
+    home.write("defect", "none");
+    home.uncached(replay.unwrap().1, &[]).code(0);
+}
+
+#[test(slow, needs(Kernel, Python))]
+fn a_power_cut_loses_what_the_first_boot_did_not_flush() {
+    finds("unflushed-label", "power-cut", "before the first boot is flushed");
+}
+
+#[test(slow, needs(Kernel, Python))]
+fn time_passes_after_a_restart() {
+    finds("breaks-later", "kill", "after 40s without requests");
+}
