@@ -35,7 +35,7 @@ faults: [{fault}: {{}}]"
     says(&ended, situation);
     let replay = ended.out.lines().find_map(|line| line.split_once("replay  chaos "));
     home.write("defect", "none");
-    home.uncached(replay.unwrap().1, &[]).code(0);
+    says(&home.uncached(replay.unwrap().1, &[]).code(3), "1 run without the saved failure");
 }
 
 #[test(slow, needs(Kernel, Python))]

@@ -371,7 +371,7 @@ fn the_estimate_counts_the_data_to_store_and_learns_that_runs_end_early() {
 
 #[test]
 fn the_defaults_cut_off_the_leader_early_and_shut_down_a_follower_while_it_catches_up() {
-    let runs = first("nodes: 3", 40);
+    let runs = first("nodes: 2", 40);
     assert!(tried(&runs[..3]).contains(&"long partition of the last writer"));
     let run = runs.iter().find(|run| run.tried() == ["terminate of another node"]).unwrap();
     let steps = Vec::from_iter(run.plan.script().iter().map(|step| &step.act));
