@@ -115,7 +115,8 @@ fn a_dead_leader_must_be_replaced() {
             format!("exec 9>$CHAOS_SHARED/lock; flock {flag} 9 && echo I lead; exec sleep 9999");
         run(
             &format!("target: {{ run: '{node}', leader: I lead, steps_down: I resign }}\nnodes: 2"),
-            "--exact -n 2",
+            // The second run cuts off the leader, which has no effect on nodes that send nothing.
+            "--exact -n 3",
         )
         .code(code);
     }

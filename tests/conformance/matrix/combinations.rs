@@ -41,9 +41,10 @@ pub(super) fn trials(arguments: &Arguments) -> Vec<libtest_mimic::Trial> {
 
 /// The seeds whose campaigns exit with 2, each with the reason.
 const UNKNOWN: &[(u64, &str)] =
-    &[(53, LEASE_FROM_BOOT), (73, LEASE_FROM_BOOT), (82, EXPIRY_AT_QUOTA)];
+    &[(53, LEASE_FROM_BOOT), (73, LEASE_FROM_BOOT), (77, EXPIRY_IN_RESTART), (82, EXPIRY_AT_QUOTA)];
 const LEASE_FROM_BOOT: &str = "after a kill in the first boot, a lease blocks all writes until the last health checks, \
     which the history lacks";
+const EXPIRY_IN_RESTART: &str = "a restart takes twice the lifetime of data, so no run can show that data survives a restart of all nodes";
 const EXPIRY_AT_QUOTA: &str = "jobs expire while a run waits at the quota. That loss ends the wait, so only the \
     lifetime gets a control, and a shorter run does not help";
 
