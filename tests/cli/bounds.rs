@@ -30,6 +30,20 @@ fn a_lifetime_is_a_warning_that_can_be_allowed() {
 }
 
 #[test(slow, needs(Kernel, Python))]
+fn outages_are_shortened_to_fit_a_brief_lifetime() {
+    campaign("brief-lifetime", "", KILL, "").code(0);
+    says(&campaign("brief-lifetime drops-stale", "", KILL, "").code(1), "✗ linearizable");
+}
+
+#[test(slow, needs(Kernel, Python))]
+fn a_quota_that_only_the_control_reaches_explains_nothing() {
+    let steps = "steps:
+  - repeat: { times: 3, steps: [inject: { fault: { kill: { lasts: 100ms } }, nodes: [n1] }, wait: 1s] }
+  - repeat: { times: 6, steps: [send: { op: put }] }";
+    says(&campaign("quota locks-up", "", steps, "-j 1").code(1), "✗ recovery 1 of 1 run");
+}
+
+#[test(slow, needs(Kernel, Python))]
 fn a_quota_passes_unless_a_restart_uses_it_up() {
     says(&campaign("quota", "", KILL, "").code(0), "`put` worked after");
     says(&campaign("quota always-full", "", KILL, "").code(1), "✗ recovery");

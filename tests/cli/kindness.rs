@@ -2,19 +2,29 @@
 
 use crate::cli_support::{Home, says};
 
-#[test(slow, needs(Kernel, Python))]
-fn tcp_gives_up_only_after_minutes() {
-    for (outage, code) in [("3m", 0), ("5m", 1)] {
+/// n2 must time out during the long partition, and not during or after the brief one.
+fn times_out(program: &str, brief: &str, long: &str) {
+    for (outage, code) in [(brief, 0), (long, 1)] {
         let home = Home::with(&format!(
-            "target: {{ run: exec /usr/bin/python3 -Su sender.py, leader: I lead }}
+            "target: {{ run: exec /usr/bin/python3 -Su node.py, leader: I lead }}
 nodes: 2
 checks: [no-crash]
-steps: [wait: 2s, cut: {{ nodes: [n1] }}, wait: {outage}]"
+steps: [wait: 1500ms, cut: {{ nodes: [n1] }}, wait: {outage}, heal, wait: 1m]"
         ));
-        home.write("sender.py", include_str!("kindness/sender.py"));
+        home.write("node.py", program);
         let ended = home.uncached("run w.yaml --exact --seed 1 --no-shrink", &[]).code(code);
         assert_eq!(ended.words().contains("TimeoutError"), code == 1, "{ended}");
     }
+}
+
+#[test(slow, needs(Kernel, Python))]
+fn tcp_gives_up_only_after_minutes() {
+    times_out(include_str!("kindness/sender.py"), "3m", "5m");
+}
+
+#[test(slow, needs(Kernel, Python))]
+fn a_closed_socket_retransmits_its_data() {
+    times_out(include_str!("kindness/closer.py"), "30s", "2m");
 }
 
 /// A campaign must find the defect in the named situation, and the store without it must pass the same plan.

@@ -26,6 +26,9 @@ use std::thread::Builder;
 /// provides the last on every machine, for an NFS server, but it is hidden if a node has a `/proc` of its own.
 const PLACES: [&str; 5] = ["/nodes", "/mnt", "/media", "/srv", "/proc/fs/nfsd"];
 
+/// How often a closed socket retransmits, at one retransmission a second.
+const ORPHAN_RETRIES: &str = "100";
+
 /// The steps that the kernel has to allow, in order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Step {
@@ -172,19 +175,21 @@ pub(crate) fn own_network() -> io::Result<Netns> {
 /// whose listen queue was full for that long would later accept a connection that is never used or closed.
 pub(crate) fn retransmit_after_close() {
     if fs::read_to_string("/proc/sys/net/ipv4/tcp_rto_max_ms").is_ok() {
-        let _ = fs::write("/proc/sys/net/ipv4/tcp_orphan_retries", "100");
+        let _ = fs::write("/proc/sys/net/ipv4/tcp_orphan_retries", ORPHAN_RETRIES);
     }
 }
 
 /// Sets how long TCP retransmits in the thread's network.
 ///
 /// Linux counts retransmissions, so with one a second ([`SETTINGS`]) it would give up within seconds, and supply a timeout that a
-/// program lacks. A patient network has the highest counts that Linux accepts: four minutes for data, and two for a handshake.
+/// program lacks. A patient network has the highest counts that Linux accepts: four minutes for data, and two for a handshake. Its
+/// closed sockets [retransmit too](retransmit_after_close).
 pub(crate) fn set_tcp_patience(is_patient: bool) {
     if fs::read_to_string("/proc/sys/net/ipv4/tcp_rto_max_ms").is_ok() {
-        let (data, handshake) = if is_patient { ("255", "127") } else { ("15", "6") };
-        let _ = fs::write("/proc/sys/net/ipv4/tcp_retries2", data);
-        let _ = fs::write("/proc/sys/net/ipv4/tcp_syn_retries", handshake);
+        let counts = if is_patient { ["255", "127", ORPHAN_RETRIES] } else { ["15", "6", "0"] };
+        for (name, count) in ["retries2", "syn_retries", "orphan_retries"].into_iter().zip(counts) {
+            let _ = fs::write(format!("/proc/sys/net/ipv4/tcp_{name}"), count);
+        }
     }
 }
 

@@ -1,5 +1,6 @@
 //! What the search learns from a run: what it has reached, tried and cost.
 
+use super::generators::random;
 use super::scripts::actions::CLOSING_CRASH;
 use super::state::State;
 use super::{LIST, REFERENCE, Reference, SWEEP};
@@ -120,6 +121,8 @@ impl Progress {
             && execution.script == Some(ScriptEnd::Passed)
             && seen.is_none_or(|seen| Some(seen) > execution.phases.healed);
         match plan.id.lineage.as_ref().map(|lineage| &*lineage.strategy) {
+            // The replay of a saved plan takes the place of a random run, whose entries it does not try.
+            Some(LIST | SWEEP) if self.generator.as_deref() == Some(random::NAME) => {}
             Some(LIST | SWEEP) if !is_ambiguous => {
                 self.failed_in = self.entries.iter().take(self.episodes.len()).next_back().cloned();
             }

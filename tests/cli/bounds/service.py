@@ -9,10 +9,13 @@ import time
 LIMIT, DEFECT = sys.argv[1], sys.argv[2:]
 PATH = os.environ["CHAOS_DATA"] + "/journal"
 HAS_RESTARTED = os.path.exists(PATH)
+os.write(os.open(PATH + ".starts", os.O_CREAT | os.O_WRONLY | os.O_APPEND), b".")
 journal = os.open(PATH, os.O_CREAT | os.O_RDWR | os.O_APPEND)
 records = [line.split() for line in os.read(journal, 1 << 26).decode().splitlines()]
 if DEFECT == ["drops-old"]:
     records = [record for record in records if time.time() < float(record[2]) + 30]
+if DEFECT == ["drops-stale"] and time.time() > os.path.getmtime(PATH) + 4:
+    records = []
 data = {key: (value, float(written)) for key, value, written in records}
 BURST, RATE = (30, 30) if LIMIT.startswith("ban-early") else (100, 400)
 writes, tokens, seen, banned_until = len(records), float(BURST), time.monotonic(), 0.0
@@ -37,8 +40,10 @@ def serve(key, value=None):
         return int(LIMIT[-3:]), "banned"
     if value is None:
         value, written = data.get(key, ("", 0))
-        is_alive = LIMIT != "lifetime" or time.time() < written + 300
+        is_alive = time.time() < written + {"lifetime": 300, "brief-lifetime": 30}.get(LIMIT, float("inf"))
         return (200, value) if value and is_alive else (404, "")
+    if DEFECT == ["locks-up"] and os.path.getsize(PATH + ".starts") > 3:
+        return 422, "locked"
     if LIMIT == "quota" and (writes >= 100 or (DEFECT == ["always-full"] and HAS_RESTARTED)):
         return 422, "full"
     if LIMIT == "lease" and HAS_RESTARTED and time.time() < leased_until:

@@ -56,6 +56,9 @@ pub(in crate::experiment) const EXCUSE: Excuse = Excuse {
         let count = |case, kind| events(case, kind, &operation).count();
         let was_turned_away = count(calm, EventType::Ok)
             < count(run, EventType::Ok).min(count(calm, EventType::Fail));
+        if is_another_limit(run, calm) {
+            return None;
+        }
         let needs_login = matches!(status, Some(300..=399 | 401));
         (was_turned_away || (is_alike && !awaited(calm).is_empty())).then(|| Explanation {
             reason: format!("`{operation}` is refused in a control without faults too: {reason}"),
@@ -85,9 +88,7 @@ pub(super) async fn after_declared_refusal(lab: &Lab, run: Case) -> Case {
             return run.doubting(&[Property::RECOVERY], &reason, &lab.context.accepted);
         };
         // The control sends more than the run, and so may reach a quota that the run did not.
-        let most =
-            [EventType::Ok, EventType::Info].map(|kind| events(&run, kind, operation).count());
-        let most = most.iter().sum::<usize>() + samples.writes as usize;
+        let most = most_served(&run, operation);
         if served_until_refused(&calm, operation).is_some_and(|served| served <= most) {
             continue;
         }
@@ -101,6 +102,30 @@ pub(super) async fn after_declared_refusal(lab: &Lab, run: Case) -> Case {
         return lab.repeat(Purpose::NeedsSuccess, &run, plan).await.unwrap_or(run);
     }
     run
+}
+
+/// Whether the control has reached a limit that the run has not: it was served more often, and then refused in other words.
+fn is_another_limit(run: &Case, calm: &Case) -> bool {
+    let refusals = control::refusal(&run.execution).zip(control::refusal(&calm.execution));
+    // Keys, nodes and counts differ from one refusal to the next.
+    let words = |refusal: &Refusal| {
+        let all = refusal.reason.split(|letter: char| !letter.is_alphanumeric());
+        BTreeSet::from_iter(
+            all.filter(|word| word.chars().all(char::is_alphabetic)).map(str::to_owned),
+        )
+    };
+    refusals.is_some_and(|(own, other)| {
+        own.operation == other.operation
+            && words(&own) != words(&other)
+            && events(calm, EventType::Ok, &own.operation).count()
+                > most_served(run, &own.operation)
+    })
+}
+
+/// An upper bound on how often `f` took effect in a run, including its health checks.
+fn most_served(run: &Case, f: &str) -> usize {
+    let counts = [EventType::Ok, EventType::Info].map(|kind| events(run, kind, f).count());
+    counts.iter().sum::<usize>() + checking_writes(run) as usize
 }
 
 /// The write, if the health checks leave it to the clients, and those were served at first and only refused at the end.

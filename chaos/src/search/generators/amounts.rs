@@ -49,6 +49,8 @@ impl Amount {
     fn exceeds(self, step: usize, bound: Bound) -> bool {
         let times = FACTOR.pow(step as u32);
         match (self, bound) {
+            // The first step is shortened instead, or no outage would come near a short lifetime.
+            (Amount::Idleness | Amount::Outage(..), Bound::Age(_)) if step == 0 => false,
             (Amount::Writes, Bound::Operations(most)) => FIRST_WRITES * times > most,
             (Amount::Bytes, Bound::Operations(_)) => true,
             (Amount::Idleness, Bound::Age(most)) => FIRST_TIME * times > most,
