@@ -37,10 +37,8 @@ fn outages_are_shortened_to_fit_a_brief_lifetime() {
 
 #[test(slow, needs(Kernel, Python))]
 fn a_quota_that_only_the_control_reaches_explains_nothing() {
-    let steps = "steps:
-  - repeat: { times: 3, steps: [inject: { fault: { kill: { lasts: 100ms } }, nodes: [n1] }, wait: 1s] }
-  - repeat: { times: 6, steps: [send: { op: put }] }";
-    says(&campaign("quota locks-up", "", steps, "-j 1").code(1), "✗ recovery 1 of 1 run");
+    // The second run is the first with enough restarts.
+    says(&campaign("quota locks-up", "", KILL, "-j 1").code(1), "✗ recovery 1 of 2 runs");
 }
 
 #[test(slow, needs(Kernel, Python))]
